@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -9,8 +10,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -30,7 +33,7 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 	policyKey := poolKey(role, scalingPolicyKey)
 	location := filepath.Base(r.locationOf(autoscaler.At)) // results must not depend on the folder
 	if obstacle := r.autoscalerObstacle(poolIndex, autoscaler); obstacle != nil {
-		r.addNote(policyKey, fixedFleetNote, location, obstacle, describeScalingAdvice)
+		r.addNote(policyKey, fixedFleetNote, location, obstacle, fixedFleetAdvice(autoscaler, obstacle))
 		return
 	}
 
@@ -50,11 +53,68 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 	for _, setting := range autoscaler.Settings {
 		r.addSetting(poolIndex, autoscaler.At, setting)
 	}
+	r.noteTriggers(role, location, autoscaler)
 	if autoscaler.OlderVersion != "" {
 		r.addRoutineNote("",
 			"The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.",
 			autoscaler.OlderVersion)
 	}
+}
+
+// fixedFleetAdvice says what to do about an autoscaler that is not simulated. It leads to cluster.scaling only if that
+// section can express the autoscaler.
+func fixedFleetAdvice(autoscaler *manifest.Autoscaler, obstacle error) advice.Advice {
+	switch {
+	case autoscaler.IsPlanner:
+		return describeScalingAdvice
+	case errors.Is(obstacle, manifest.ErrAdapterName):
+		return advice.On("cluster.scaling", "describe it with cluster.scaling, with that definition as the trigger's query")
+	case errors.Is(obstacle, manifest.ErrKServeAutoscaler):
+		return advice.On("", "give the Deployment and the ScaledObject that it has generated")
+	}
+	return advice.On(numInstancesKey, "try the sizes that it may reach with --instances")
+}
+
+// noteTriggers records what the run assumes about an HPA or a ScaledObject, and what it leaves out.
+func (r *fleetReader) noteTriggers(role, location string, autoscaler *manifest.Autoscaler) {
+	triggersKey, intervalKey := poolKey(role, manifest.TriggersKey), poolKey(role, manifest.ScrapeIntervalKey)
+	if autoscaler.UnreadFields != nil {
+		r.addNote(triggersKey, "The run does not follow these fields of the autoscaler (%s): %s.",
+			location, strings.Join(autoscaler.UnreadFields, ", "))
+	}
+	for _, name := range autoscaler.RenamedMetrics {
+		r.addRoutineNote(triggersKey, "The autoscaler's metric %.100q is taken to be %s.", name.Written, name.Name+name.Suffix)
+	}
+	if autoscaler.ScrapeReason != "" {
+		r.addRoutineNote(intervalKey, "The autoscaler's metrics are scraped every %g s, %s: %s.",
+			autoscaler.ScrapeSeconds, autoscaler.ScrapeReason, advice.On(intervalKey, "give yours with %s", intervalKey))
+	}
+
+	if safeguards := autoscaler.Safeguards; safeguards.FailureThreshold != nil || safeguards.StrictTriggers != nil {
+		byKey := map[string]kube.Safeguards{}
+		maps.Copy(byKey, r.config.userServers.SafeguardsByKey)
+		byKey[triggersKey] = safeguards
+		r.config.userServers.SafeguardsByKey = byKey
+	}
+}
+
+// safeguardsOf returns the safeguards of a pool's ScaledObject, unless the user has replaced its triggers.
+func (c *Config) safeguardsOf(p *pool) kube.Safeguards {
+	key := p.sectionKey() + ".scaling.hpa.triggers"
+	if safeguards, found := c.userServers.SafeguardsByKey[key]; found && c.isFromServer(key) {
+		return safeguards
+	}
+	return kube.Safeguards{}
+}
+
+// isTriggerNote reports whether the notes under a key are those of [fleetReader.noteTriggers].
+func isTriggerNote(key string) bool { return strings.Contains(key, ".scaling.hpa.") }
+
+// hasQuery reports whether the pool scales on a trigger that needs scrapes.
+func (p *pool) hasQuery() bool {
+	scaling := &p.Cluster.Scaling
+	return scaling.Policy == "hpa" && scaling.HPA.Triggers != nil &&
+		slices.ContainsFunc(*scaling.HPA.Triggers, func(t fleet.Trigger) bool { return t.Query != "" })
 }
 
 // autoscalerObstacle returns the reason why a pool's autoscaler cannot be simulated, or nil.
@@ -71,6 +131,24 @@ func (r *fleetReader) autoscalerObstacle(poolIndex int, autoscaler *manifest.Aut
 		return errors.New("each of its servers starts several engines")
 	}
 	return autoscaler.NotModelled
+}
+
+// settleDeployedMaximum leaves the fleet fixed if a deployment's HPA may take more GPUs than the user has. A maximum
+// that the user has set is left to validation.
+func (c *Config) settleDeployedMaximum() {
+	ownedGPUs := c.userServers.ownedGPUs
+	if ownedGPUs == 0 || !slices.ContainsFunc(c.pools(), (*pool).hasQuery) {
+		return
+	}
+
+	maxGPUs, _ := sumOverInstances(c.pools(), (*pool).gpusPerInstance)
+	for _, p := range c.pools() {
+		if maxKey := p.keyOf("cluster.scaling.max"); maxGPUs > int64(ownedGPUs) && c.isFromServer(maxKey) {
+			reason := fmt.Sprintf("it may take %d GPUs, and you have %d", maxGPUs, ownedGPUs)
+			c.dropAutoscalers("", reason, advice.On(maxKey, "to simulate it, lower %s", maxKey))
+			return
+		}
+	}
 }
 
 // configReplacesAutoscaler reports whether the configuration has a scaling policy or pools that take the place of
@@ -139,5 +217,7 @@ func (s serverKeySync) dropAutoscalerNotes(clearedSection string) {
 	// Other copies of the configuration share the record and its notes.
 	s.commandRecord = new(*s.commandRecord)
 	s.commandRecord.Notes = maps.Clone(s.commandRecord.Notes)
-	maps.DeleteFunc(s.commandRecord.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })
+	maps.DeleteFunc(s.commandRecord.Notes, func(key string, _ []string) bool {
+		return isAutoscalerNote(key) || isTriggerNote(key)
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
@@ -55,6 +56,8 @@ type serverFacts struct {
 	Overridden []string `json:"overridden,omitempty"`
 	// AdviceByNote maps the text of a note to the advice in it. Copies of a configuration share the map.
 	AdviceByNote map[string]advice.Advice `json:"advice,omitempty"`
+	// SafeguardsByKey has the safeguards of each ScaledObject, by the key of its triggers. Copies share this map too.
+	SafeguardsByKey map[string]kube.Safeguards `json:"safeguards,omitempty"`
 }
 
 // formatNote returns the text of a note, and remembers the advice among its arguments.
@@ -380,6 +383,9 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 		delete(notes, servercmd.RouterKey)
 	}
 	maps.DeleteFunc(notes, func(key string, _ []string) bool {
+		if isTriggerNote(key) {
+			return !slices.ContainsFunc(pools, (*pool).hasQuery)
+		}
 		return isAutoscalerNote(key) && hasAutoscaler(pools, key)
 	})
 	for _, key := range slices.Sorted(maps.Keys(notes)) {

@@ -37,7 +37,7 @@ var settingsWithUnprobedKeys = []string{
 	agents + " cluster.buckets=[{name:short,input_length_max:999,num_instances:1},{name:long,input_length_min:1000,num_instances:2}]",
 	agents + " cluster.num_instances=2 cluster.router.mode=kv_router cluster.router.policy_classes=[{name:all}]",
 	agents + " cluster.num_instances=2 cluster.faults=[{at_ms:1,kind:crash,instance:0}]",
-	agents + " cluster.scaling.policy=hpa cluster.scaling.max=2 cluster.scaling.hpa.triggers=[{metric:waiting,threshold:1}]" +
+	agents + " cluster.scaling.policy=hpa cluster.scaling.max=2 cluster.scaling.hpa.triggers=[{metric:waiting,threshold:1},{query:sum(vllm_num_requests_running),threshold:1}]" +
 		" cluster.scaling.hpa.behavior.scale_up.policies=[{type:Pods,value:1,period_seconds:5}]" +
 		" cluster.scaling.hpa.behavior.scale_down.policies=[{type:Percent,value:50,period_seconds:5}]",
 	"trace.path=testdata/accepted.jsonl engine.speculative.method=mtp engine.speculative.num_speculative_tokens=1 engine.speculative.acceptance=recorded" +

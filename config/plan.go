@@ -75,11 +75,15 @@ func (c *Config) Plan() *run.Plan {
 			Deployment:    d,
 			Router:        p.Cluster.Router,
 			Scaling:       fleet.Scaling(p.Cluster.Scaling),
+			Safeguards:    c.safeguardsOf(p),
 			USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
 		plan.Pools[i].ImageTokens = int32(c.imageTokens(&p.Latency))
 		plan.Pools[i].Router.Parameters = c.Policy
 		plan.Pools[i].Scaling.Parameters = c.Policy
+		if key := p.keyOf(scalingPolicyKey); c.isFromServer(key) {
+			plan.Pools[i].DeployedPolicyKey = key
+		}
 	}
 
 	plan.Buckets = run.SizeBuckets(c.bucketRanges(), plan.Pools)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -127,13 +128,17 @@ func (c *Config) plannerWithConstantPredictor() string {
 		strings.Join(entries, ", "))
 }
 
-// dropPlanner resets the keys of a deployment's Planner, and adds a note with the reason. The fleet then has a fixed
-// size, unless the user has asked for the Planner too.
 func (c *Config) dropPlanner(reason string) {
-	plannerKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool {
+	c.dropAutoscalers("it is Dynamo's Planner, and ", reason, describeScalingAdvice)
+}
+
+// dropAutoscalers resets the keys of a deployment's autoscalers, and adds a note with the reason. The fleet then has a
+// fixed size, unless the user has asked for the Planner too.
+func (c *Config) dropAutoscalers(introduction, reason string, remedy advice.Advice) {
+	scalingKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool {
 		return keys.Within(key, "cluster.scaling")
 	})
-	for _, key := range plannerKeys {
+	for _, key := range scalingKeys {
 		c.keyTracker.Forget(key)
 		c.resetValue(key)
 	}
@@ -143,14 +148,14 @@ func (c *Config) dropPlanner(reason string) {
 
 	where := c.userServers.sourceName
 	if d := c.userServers.deployment; d != nil {
-		where = d.Where(d.Sites[0].Autoscaler.At)
+		site := slices.IndexFunc(d.Sites, func(s *manifest.Site) bool { return s.Autoscaled })
+		where = d.Where(d.Sites[site].Autoscaler.At)
 	}
-	note := c.userServers.formatNote(fixedFleetNote, filepath.Base(where),
-		"it is Dynamo's Planner, and "+reason, describeScalingAdvice)
+	note := c.userServers.formatNote(fixedFleetNote, filepath.Base(where), introduction+reason, remedy)
 
 	// The points of a sweep share the record, so change a copy.
 	record := *c.userServers.commandRecord
-	record.Keys = lists.Filter(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
+	record.Keys = lists.Filter(record.Keys, func(key string) bool { return !slices.Contains(scalingKeys, key) })
 	record.Notes = maps.Clone(record.Notes)
 	for key := range record.Notes {
 		if isAutoscalerNote(key) {

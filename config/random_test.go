@@ -161,7 +161,10 @@ func drawScaling(t *rapid.T) []string {
 
 	return slices.Concat(strings.Fields(sla+" cluster.scaling.max=4 cluster.scaling.cooldown_ms=20"),
 		keysOf(t, "policy", "cluster.scaling.policy=queue cluster.scaling.waiting_per_instance=1", "cluster.scaling.policy=utilization", "cluster.scaling.policy=slo",
-			"cluster.scaling.policy=hpa cluster.scaling.hpa.sync_period_seconds=0.02"),
+			"cluster.scaling.policy=hpa cluster.scaling.hpa.sync_period_seconds=0.02",
+			"cluster.scaling.policy=hpa cluster.scaling.hpa.sync_period_seconds=0.02 cluster.scaling.hpa.scrape_interval_seconds=0.03"+
+				` cluster.scaling.hpa.triggers=[{"query":"dynamo_frontend_queued_requests","threshold":2},`+
+				`{"query":"sum(rate(vllm_inter_token_latency_seconds_count[100ms]))","threshold":300}]`),
 		keysOf(t, "interval", "cluster.scaling.interval_ms=10", "cluster.scaling.interval_ms=37"),
 		keysOf(t, "start-up", "", "cluster.scaling.startup_ms=8"), keysOf(t, "least", "", "cluster.scaling.min=0"))
 }

@@ -30,7 +30,7 @@ const (
 // fileNames lists the names that [Draft.File] accepts. Other packages write the files that have no constant here.
 var fileNames = []string{InfoFile, SummaryFile, RequestsFile,
 	SamplesFile, TokensFile, RoutingFile, FleetFile, IdealFile,
-	stored.PassesFile, TimelineFile,
+	stored.PassesFile, stored.TriggersFile, TimelineFile,
 	"trace.jsonl", "trace.jsonl.gz", "trace.jsonl.zst", tasks.RebuiltFile,
 	"per_request.parquet", "instances.parquet",
 	LiveFile, CallsFile, ToolsFile, TasksFile, ScrapesFile}

@@ -156,10 +156,24 @@ func (f *serveFlags) loadConfig(cmd *cobra.Command, args []string) (*config.Conf
 	}
 
 	cfg, err := config.Load(sources)
+	if err == nil && f.eventsAddress != "" && fixedFleetKeys(cfg) != nil {
+		cmd.PrintErrln("reprise: --kv-events gives each instance a fixed port, so the deployment's autoscaler is not simulated")
+		cfg, err = cfg.With(fixedFleetKeys(cfg)...)
+	}
 	if err == nil && !flags.Changed("model") {
 		f.model = cmp.Or(cfg.ServedName(), f.model)
 	}
 	return cfg, err
+}
+
+// fixedFleetKeys returns the settings that turn off the autoscalers from the files of --deployment.
+func fixedFleetKeys(cfg *config.Config) (set []string) {
+	for _, pool := range cfg.Plan().Pools {
+		if pool.DeployedPolicyKey != "" {
+			set = append(set, pool.DeployedPolicyKey+"=none")
+		}
+	}
+	return set
 }
 
 // endCheck is [endCheck] for the servers, which it builds but does not start.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -22,6 +23,8 @@ type fleetRun struct {
 	controller  *cluster.Fleet // nil if the instances never change
 	bill        *fleet.Bill
 	faultImpact *fleet.Impact
+
+	safeguardWatches []*kube.SafeguardWatch
 }
 
 // newFleet builds the scaling policies and the fault schedule.
@@ -116,6 +119,7 @@ func (f *fleetRun) hasScalingOrFaults() bool { return len(f.scalers)+len(f.fault
 // attachController attaches the controller that applies scaling decisions and faults to the instances of s.
 func (f *fleetRun) attachController(s *service) (err error) {
 	files := s.observer.files
+	f.watchTriggers(files)
 	setup := cluster.FleetSetup{Scalers: f.scalers, Faults: f.faults, Orders: func(o *fleet.Order) error {
 		f.bill.Order(o)
 		f.faultImpact.Order(o)
@@ -151,6 +155,9 @@ func (f *fleetRun) findings() (findings metrics.Findings) {
 		if ok {
 			findings.Join(r.Findings()...)
 		}
+	}
+	for _, watch := range f.safeguardWatches {
+		findings.Join(watch.Findings()...)
 	}
 	return findings
 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -48,6 +49,9 @@ func (b *boundedPolicy) Tick(s *fleet.Snapshot, targets []int) (nextMs float64) 
 	}
 	return nextMs
 }
+
+// Monitor is for [kube.MonitorOf].
+func (b *boundedPolicy) Monitor() *kube.Monitor { return kube.MonitorOf(b.Policy) }
 
 // Outcome implements [fleet.Fallible].
 func (b *boundedPolicy) Outcome() (reason string, err error) {

@@ -14,6 +14,7 @@ const (
 	RequestsFile = "per_request.csv"
 	SamplesFile  = "instances.csv"
 	PassesFile   = "passes.jsonl"
+	TriggersFile = "triggers.csv"
 	JournalFile  = "journal.jsonl"
 
 	TrialsDir          = "trials"

@@ -18,6 +18,7 @@ type expression interface {
 type builder struct {
 	query         *Query
 	groupedLabels []string
+	poolMatchers  []poolMatcher
 	partValues    []string // the values of le and finished_reason; the first is "", for neither
 	numConditions int      // see [countConditions]
 }

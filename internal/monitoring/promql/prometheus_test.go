@@ -239,16 +239,15 @@ func TestQueriesAgreeWithARealPrometheus(t *testing.T) {
 		switch {
 		case source == "simulated":
 			scrapes = scrapesOfARun(t, store)
-		case server.major < 3: // its ranges include their start, so no scrape may lie there
+		case server.hasClosedRanges: // no scrape may lie at the start of a range
 			scrapes = drawScrapes(random, store.Metrics(), 7500)
 		default:
 			scrapes = drawScrapes(random, store.Metrics(), 0)
 		}
 		server.write(scrapes)
 
-		hasOldRates := server.hasOldRates()
 		for _, query := range queries {
-			compareAtEachTick(t, query, scrapes, hasOldRates, server.valuesByMs(query.String()))
+			compareAtEachTick(t, query, scrapes, server.hasOldRates, server.valuesByMs(query.String()))
 		}
 	}
 }

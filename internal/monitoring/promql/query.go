@@ -84,6 +84,22 @@ func (q *Query) Evaluate(store *Store, atMs float64) []Sample { return q.root.ev
 // String returns the query on one line, without comments.
 func (q *Query) String() string { return joinTokens(q.tokens) }
 
+// PlainAggregation returns the parts of a query such as "sum(metric)" or "max(metric) or vector(0)". For any other
+// query, the metric is nil.
+func (q *Query) PlainAggregation() (operator string, metric *servermetric.Metric) {
+	root := q.root
+	if f, ok := root.(*fallback); ok && f.value == 0 {
+		root = f.operand
+	}
+
+	if a, ok := root.(*aggregation); ok {
+		if s, ok := a.operand.(*selector); ok {
+			return a.operator, s.metric
+		}
+	}
+	return "", nil
+}
+
 // LongestRangeMs returns how far back the query looks.
 func (q *Query) LongestRangeMs() (ms float64) {
 	for _, r := range q.Ranges {

@@ -23,14 +23,14 @@ func evaluateExample(query *Query) []Sample {
 	store.BeginScrape(80_000)
 	store.Add(servermetric.VLLMWaiting, 0, 4)
 	store.Add(servermetric.VLLMWaiting, 2, 9)
-	store.Add(servermetric.VLLMPromptTokens, 0, 100)
+	store.Add(servermetric.VLLMPromptTokens, 0, 20)
 	store.Add(servermetric.VLLMPromptTokens, 1, 3)
 	store.Add(servermetric.VLLMFinished, 0, 50, 0, 0)
 
 	store.BeginScrape(110_000)
 	store.Add(servermetric.VLLMWaiting, 1, 6)
 	store.Add(servermetric.VLLMWaiting, 0, 2)
-	store.Add(servermetric.VLLMPromptTokens, 0, 130)
+	store.Add(servermetric.VLLMPromptTokens, 0, 50)
 	store.Add(servermetric.VLLMPromptTokens, 1, 33)
 	store.Add(servermetric.VLLMFinished, 0, 30, 0, 0)
 
@@ -54,7 +54,7 @@ var resultByQuery = map[string]string{
 	"sum($kv) or vector(1)":                       "[1]",
 	"3 < $waiting":                                "[6]",
 	"$waiting >= bool 6":                          "[0 1]",
-	"$waiting + ($tokens < 100)":                  "[39]",
+	"$waiting + ($tokens < 40)":                   "[39]",
 	"avg_over_time($waiting[1m])":                 "[3 6 9]",
 	"max_over_time($waiting[1m])":                 "[4 6 9]",
 	"max_over_time($waiting[40s])":                "[2 6]",
@@ -81,35 +81,36 @@ func TestAQueryGivesWhatPromQLDefines(t *testing.T) {
 }
 
 var reasonByQuery = map[string]string{
-	" # ":                                        "is empty",
-	"sum($waiting":                               "parentheses",
-	`$waiting{app.kubernetes.io/name="x"}`:       "not valid PromQL*app.kubernetes",
-	`$waiting{a="x" or b="y"}`:                   "not valid",
-	`$waiting{a=~"("}`:                           "not valid",
-	"sum by (a.b) ($waiting)":                    "not valid",
-	"sum($waiting,)":                             "not valid",
-	"sum($waiting, $kv)":                         "not valid",
-	"($waiting, $kv)":                            "not valid",
-	"$waiting / 1k":                              "not valid",
-	"$waiting $kv":                               "not valid",
-	"$waiting[1m]":                               "not valid",
-	"rate($tokens)":                              "not valid",
-	"rate($tokens[1.5m])":                        "not valid",
-	"rate(sum($tokens)[1m])":                     "not valid",
-	"$waiting + (2 > 1)":                         "two numbers",
-	"5":                                          "plain number",
-	"with (x = $waiting) x":                      `"with"`,
-	"$waiting offset 1m":                         `"offset"`,
-	"sum without (pod) ($waiting)":               `"without"`,
-	"$waiting / on(pod) $kv":                     `"on"`,
-	"$waiting or $kv":                            `"or"`,
-	"irate($tokens[1m])":                         "function irate",
-	"stddev by (pod) ($waiting)":                 "function stddev",
-	"max_over_time(sum($waiting)[5m:])":          "subquery",
-	"up":                                         `metric "up"`,
-	"$waiting / sum($waiting)":                   "different labels",
-	`$ttft_bucket{le="3.0"}`:                     "no simulated series",
-	"histogram_quantile(95, $ttft_bucket)":       "from 0 to 1",
+	" # ":                                     "is empty",
+	"sum($waiting":                            "parentheses",
+	`$waiting{app.kubernetes.io/name="x"}`:    "not valid PromQL*app.kubernetes",
+	`$waiting{a="x" or b="y"}`:                "not valid",
+	`$waiting{a=~"("}`:                        "not valid",
+	"sum by (a.b) ($waiting)":                 "not valid",
+	"sum($waiting,)":                          "not valid",
+	"sum($waiting, $kv)":                      "not valid",
+	"($waiting, $kv)":                         "not valid",
+	"$waiting / 1k":                           "not valid",
+	"$waiting $kv":                            "not valid",
+	"$waiting[1m]":                            "not valid",
+	"rate($tokens)":                           "not valid",
+	"rate($tokens[1.5m])":                     "not valid",
+	"rate(sum($tokens)[1m])":                  "not valid",
+	"$waiting + (2 > 1)":                      "two numbers",
+	"5":                                       "plain number",
+	"with (x = $waiting) x":                   `"with"`,
+	"$waiting offset 1m":                      `"offset"`,
+	"sum without (pod) ($waiting)":            `"without"`,
+	"$waiting / on(pod) $kv":                  `"on"`,
+	"$waiting or $kv":                         `"or"`,
+	"irate($tokens[1m])":                      "function irate",
+	"stddev by (pod) ($waiting)":              "function stddev",
+	"max_over_time(sum($waiting)[5m:])":       "subquery",
+	`sum($kv{role="a"}) + sum($kv{role="b"})`: "its own pool",
+	"up":                                   `metric "up"`,
+	"$waiting / sum($waiting)":             "different labels",
+	`$ttft_bucket{le="3.0"}`:               "no simulated series",
+	"histogram_quantile(95, $ttft_bucket)": "from 0 to 1",
 	"histogram_quantile(0.9, sum($ttft_bucket))": "label le",
 	"rate($tokens[61m])":                         "one hour",
 	"rate($tokens[99999999999999999999y])":       "one hour",

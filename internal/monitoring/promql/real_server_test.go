@@ -31,9 +31,10 @@ const epochMs = 1_700_000_000_000
 
 // realPrometheus gets its samples by remote write, which can also mark a series as stale.
 type realPrometheus struct {
-	t     *testing.T
-	url   string
-	major int
+	t   *testing.T
+	url string
+
+	hasOldRates, hasClosedRanges bool // as in version 2.42
 }
 
 func startPrometheus(t *testing.T) *realPrometheus {
@@ -63,9 +64,7 @@ func startPrometheus(t *testing.T) *realPrometheus {
 	go func() { _, _ = io.Copy(io.Discard, pipe) }()
 
 	p := &realPrometheus{t: t, url: "http://" + listening.FindString(log) + "/api/v1/"}
-	version := p.dataOf(http.Get(p.url + "status/buildinfo")).Get("version").Str
-	_, err = fmt.Sscanf(version, "%d", &p.major)
-	expect.NoError(t, err)
+	p.probeRules()
 	return p
 }
 
@@ -164,13 +163,16 @@ func (p *realPrometheus) valuesByMs(query string) map[float64][]float64 {
 	return values
 }
 
-// hasOldRates asks whether the server extends a young counter back to zero, or only by half a scrape interval. For this
-// counter, the first gives an increase of 60, and the second 45.
-func (p *realPrometheus) hasOldRates() bool {
+// probeRules asks whether the server's ranges include their start, and how far back it extends a young counter. To zero
+// gives this counter an increase of 60, and by half a scrape interval 45.
+func (p *realPrometheus) probeRules() {
 	probe := &servermetric.Metric{Name: "probe_total"}
 	p.write([]scrape{
-		{endMs - 30_000, []scrapedMetric{{metric: probe, values: []float64{30}}}},
-		{endMs, []scrapedMetric{{metric: probe, values: []float64{60}}}},
+		{-30_000, []scrapedMetric{{metric: probe, values: []float64{30}}}},
+		{0, []scrapedMetric{{metric: probe, values: []float64{60}}}},
 	})
-	return p.valuesByMs("increase(probe_total[5m])")[endMs][0] > 50
+
+	p.hasOldRates = p.valuesByMs("increase(probe_total[5m])")[0][0] > 50
+	p.hasClosedRanges = p.valuesByMs("count_over_time(probe_total[30s])")[0][0] == 2
+	p.t.Log("old rates:", p.hasOldRates, "closed ranges:", p.hasClosedRanges)
 }

@@ -143,7 +143,7 @@ func (b *builder) applyMatcher(s *selector, matcher metricsql.LabelFilter) error
 
 	label, isPartLabel := map[string]labelNames{"le": bucketLabel, "finished_reason": reasonLabel}[matcher.Label]
 	if !isPartLabel {
-		return nil
+		return b.checkOnePool(poolMatcher{s, matcher})
 	}
 
 	s.columns = slices.DeleteFunc(s.columns, func(c column) bool {
@@ -154,6 +154,28 @@ func (b *builder) applyMatcher(s *selector, matcher metricsql.LabelFilter) error
 	})
 	if len(s.columns) == 0 {
 		return fmt.Errorf("selects %#.60q, which no simulated series of %s has", written, s.metric.Name)
+	}
+	return nil
+}
+
+// poolMatcher is a matcher that is taken to select the simulated pool.
+type poolMatcher struct {
+	source *selector
+	metricsql.LabelFilter
+}
+
+// checkOnePool declines a query such as x{role="prefill"} + x{role="decode"}, which would count this pool twice.
+func (b *builder) checkOnePool(matcher poolMatcher) error {
+	for _, other := range b.poolMatchers {
+		isComparable := other.source != matcher.source && other.source.metric.Exporter == matcher.source.metric.Exporter &&
+			other.Label == matcher.Label && other.IsRegexp == matcher.IsRegexp
+		if isComparable && other.Value != matcher.Value && !matcher.IsNegative {
+			return fmt.Errorf("selects different values of the label %.60q, but a trigger can read only its own pool", matcher.Label)
+		}
+	}
+
+	if matcher.Label != "__name__" && !matcher.IsNegative {
+		b.poolMatchers = append(b.poolMatchers, matcher)
 	}
 	return nil
 }

@@ -72,6 +72,8 @@ func readTokens(text string) (tokens []token, err error) {
 		switch {
 		case subquery().MatchString(rest):
 			return nil, unsupportedError("a subquery")
+		case slices.Contains(unsupportedWords, strings.ToLower(word)):
+			return nil, unsupportedError(`"` + word + `"`)
 		case word == "", joinedEnd().MatchString(rest[len(word)-1:]): // as in 5k or a.5
 			return nil, syntaxError(rest)
 		}
@@ -102,8 +104,6 @@ func checkTokens(tokens []token) error {
 	previous := ""
 	for i, t := range tokens {
 		switch {
-		case slices.Contains(unsupportedWords, strings.ToLower(t.text)):
-			return unsupportedError(`"` + t.text + `"`)
 		case previous == "," && t.text == ")",
 			previous == ")" && t.text[0] == '[',
 			strings.EqualFold(t.text, "by"), strings.EqualFold(t.text, "on"): // its labels are invalid

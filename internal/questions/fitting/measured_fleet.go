@@ -75,6 +75,8 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 	}
 
 	servers := &measuredFleet{baseConfig: base, resolvedConfig: point, plan: point.Plan(), instancesPerServer: 1}
+	dropDeployedQueries(servers.plan)
+
 	first := &servers.plan.Pools[0]
 	for i := range servers.plan.Pools {
 		p := &servers.plan.Pools[i]

@@ -23,7 +23,7 @@ import (
 
 // baselineFindingCodes lists the findings of today's run that bear on the comparison with the answer,
 // besides a failure to start.
-var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
+var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment_reading", "instant_startup", "trigger_mistake"}
 
 // runBaseline runs the configuration as it was given, if it says how many instances there are.
 func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (findings metrics.Findings, err error) {

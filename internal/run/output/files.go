@@ -47,7 +47,8 @@ type Files struct {
 	passes     *passFile
 	timeline   *runTimeline
 	orders     *rundir.File
-	line       []byte // buffer for a line of the orders file
+	triggers   *rundir.File
+	line       []byte // buffer for the lines of those two files
 }
 
 // Open starts the configured files in draft, or none if draft is nil.

@@ -2,15 +2,14 @@ package manifest
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
+	"github.com/reprise-sim/reprise/internal/monitoring/servermetric"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
@@ -28,6 +27,15 @@ type Autoscaler struct {
 	OlderVersion string
 	// NeedsOverrides reports that Settings fail validation unless the user overrides some keys.
 	NeedsOverrides bool
+
+	// ScrapeReason says why ScrapeSeconds was assumed, or is "" if the files give that interval.
+	ScrapeSeconds float64
+	ScrapeReason  string
+	// RenamedMetrics are those that were recognized by the ends of their names.
+	RenamedMetrics []servermetric.Match
+	// UnreadFields lists the fields that Settings do not follow, apart from the Safeguards.
+	UnreadFields []string
+	Safeguards   kube.Safeguards
 
 	minReplicas, maxReplicas int // 0 if the files do not say
 }
@@ -48,6 +56,9 @@ const (
 )
 
 var errOtherAutoscaler = errors.New("only a HorizontalPodAutoscaler or a ScaledObject of KEDA is modelled")
+
+// ErrKServeAutoscaler is the reason for an autoscaler in the fields of an InferenceService.
+var ErrKServeAutoscaler = errors.New("KServe generates that autoscaler")
 
 func (w *workload) findAutoscaler() *Autoscaler {
 	target := w.replicaOwner.object
@@ -77,10 +88,8 @@ func (w *workload) findAutoscaler() *Autoscaler {
 		autoscaler.NotModelled = errors.New("the files have several for these servers")
 	case scaler.kind != hpaKind && scaler.kind != kedaKind:
 		autoscaler.NotModelled = errOtherAutoscaler
-	case w.role != "" && spec.containsMatch(pickerGauge):
-		autoscaler.NotModelled = errors.New("the endpoint picker's gauges cover the prefill and the decode pool together")
 	default:
-		autoscaler.Settings, autoscaler.NotModelled = autoscaler.translate(scaler)
+		autoscaler.NotModelled = autoscaler.translate(scaler, w)
 	}
 	return autoscaler
 }
@@ -108,7 +117,7 @@ func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
 	annotation := func(name string) yamlNode { return m.getNearest("metadata", "annotations", knativePrefix+name) }
 	minReplicas := cmp.Or(m.getNearest("minReplicas"), annotation("min-scale"), annotation("minScale"))
 	maxReplicas := cmp.Or(m.getNearest("maxReplicas"), annotation("max-scale"), annotation("maxScale"))
-	if !minReplicas.exists() && !maxReplicas.exists() && m.getNearest("autoscaling", "enabled").text() != "true" {
+	if !minReplicas.exists() && !maxReplicas.exists() && !m.enablesAutoscaler() {
 		return nil
 	}
 
@@ -121,13 +130,38 @@ func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
 		minReplicas = yamlNode{}
 		maxReplicas = yamlNode{}
 	}
+
+	reason := errOtherAutoscaler
+	if m.object.isKServe() {
+		reason = ErrKServeAutoscaler
+	}
 	return &Autoscaler{
 		At:          locationOf(m.yamlNode),
-		NotModelled: errOtherAutoscaler,
+		NotModelled: reason,
 		minReplicas: minReplicas.asCount(),
 		maxReplicas: maxReplicas.asCount(),
 	}
 }
+
+// enablesAutoscaler reports whether a custom resource has an autoscaler, even if it gives no bounds.
+func (m *nestedMapping) enablesAutoscaler() bool {
+	for mapping := range m.selfAndAncestors {
+		for key := range mapping.get("metadata", "annotations").entries() {
+			if strings.HasPrefix(key, knativePrefix) {
+				return true
+			}
+		}
+	}
+
+	if m.object.isKServe() {
+		return cmp.Or(m.getNearest("autoScaling"), m.getNearest("scaling"),
+			m.getNearest("scaleMetric"), m.getNearest("scaleTarget")).exists()
+	}
+	isKnative := strings.HasPrefix(m.object.get("apiVersion").text(), "serving.knative.dev/")
+	return isKnative || m.getNearest("autoscaling", "enabled").text() == "true"
+}
+
+func (o *manifestObject) isKServe() bool { return strings.HasSuffix(o.kind, "InferenceService") }
 
 // asCount returns an integer value, clamped to between 0 and [maxCount]. Any other value gives 0.
 func (n yamlNode) asCount() int {
@@ -135,174 +169,17 @@ func (n yamlNode) asCount() int {
 	return min(max(v, 0), maxCount)
 }
 
-// translate returns the settings for a HorizontalPodAutoscaler of autoscaling/v2, or for a ScaledObject.
-func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Setting, err error) {
-	spec := scaler.get("spec")
-	items := spec.get("metrics").items()
-	parseTrigger := hpaTrigger
-	behavior := spec.get("behavior")
-	if scaler.kind == kedaKind {
-		items = spec.get("triggers").items()
-		parseTrigger = kedaTrigger
-		behavior = spec.get("advanced", "horizontalPodAutoscalerConfig", "behavior")
-	}
-
-	var triggers []fleet.Trigger
-	scalesFromZero := false
-	for i, item := range items {
-		t := parseTrigger(item)
-		if t.Metric == "" || t.Threshold == 0 {
-			return nil, fmt.Errorf("its trigger %d is no plain sum of an engine's own gauge, such as vllm:num_requests_waiting, vllm:num_requests_running or vllm:kv_cache_usage_perc, nor its mean with metricType Value, nor llm-d's queue size, running requests or pool saturation",
-				i+1)
-		}
-		if scaler.kind == kedaKind && queryOf(item).hasSeveralSeries() {
-			return nil, fmt.Errorf("the query of its trigger %d gives several series, on which KEDA does not scale; it needs one sum over all pods",
-				i+1)
-		}
-
-		triggers = append(triggers, t)
-
-		// The endpoint picker reports its queue even while no server runs.
-		scalesFromZero = scalesFromZero || (t.Metric == "waiting" && pickerGauge.MatchString(queryOf(item).gauge))
-	}
-
-	switch {
-	case triggers == nil:
-		return nil, errors.New("it follows the use of CPUs")
-
-	// Only a running pod reports an engine's gauges, and KEDA reads an empty result as 0.
-	case a.minReplicas == 0 && !scalesFromZero:
-		return nil, errors.New("it may remove the last server, and then has no metric to start one")
-	case spec.get("advanced", "scalingModifiers").exists(), spec.get("idleReplicaCount").exists():
-		return nil, errors.New("scalingModifiers and idleReplicaCount are not modelled")
-	case scaler.pausedBy() != "":
-		return nil, fmt.Errorf("its annotation %s pauses it", displayName(scaler.pausedBy()))
-	}
-
-	set := func(key string, value any) {
-		text, _ := json.Marshal(value) // all numbers are finite
-		settings = append(settings, servercmd.Setting{
-			Flag:  scaler.kind,
-			Key:   "cluster.scaling." + key,
-			Value: string(text),
-		})
-	}
-	set("policy", "hpa")
-	set("min", a.minReplicas)
-	set("max", a.maxReplicas)
-	set("hpa.triggers", triggers)
-	if behavior.isMapping() {
-		set("hpa.behavior", behavior.snakeCased())
-	}
-	return settings, nil
-}
-
 // pausedBy returns the annotation that pauses a ScaledObject, or "". A pause annotation takes effect unless its value
 // is false, and paused-replicas does with any value, even 0 (NeedToBePausedByAnnotation).
 func (o *manifestObject) pausedBy() string {
 	const paused = "autoscaling.keda.sh/paused"
 	for key, value := range o.get("metadata", "annotations").entries() {
-		on, err := strconv.ParseBool(value.text())
-		isOff := err == nil && !on && key != paused+"-replicas"
+		isOff := value.isFalse() && key != paused+"-replicas"
 		if strings.HasPrefix(key, paused) && !isOff {
 			return key
 		}
 	}
 	return ""
-}
-
-var (
-	// plainQuery matches PromQL without spaces for one gauge, its sum, its mean or its maximum.
-	plainQuery = regexp.MustCompile(`^(?:(sum|avg|max)(?:by\(([\w,]*)\))?\()?([\w:]+)(?:\{(?:"[^"]*"|[^{}"])*\})?\)?(?:by\(([\w,]*)\))?(or(?:on\(\))?vector\(0\))?$`)
-	// podLabel matches the labels whose values differ among the pods or the ranks of one workload.
-	podLabel = regexp.MustCompile(
-		`(?i)(^|[,_])(pod|instance|node|host|engine|rank|worker|replica)(_?(name|ip|id))?($|,)`)
-	// pickerGauge matches the metrics of llm-d's endpoint picker, which cover all its servers together.
-	pickerGauge = regexp.MustCompile(`flow_control_(queue_size|pool_saturation)|llm_d_epp_request_running`)
-	// gaugePatterns match the metrics of vLLM, SGLang and the endpoint picker, also under the names that metrics
-	// adapters give them.
-	gaugePatterns = []struct {
-		name   *regexp.Regexp
-		metric string
-	}{
-		{regexp.MustCompile(`(num_requests_waiting|num_queue_reqs)(\|gauge)?$`), "waiting"},
-		{regexp.MustCompile(`(num_requests_running|num_running_reqs)(\|gauge)?$`), "running"},
-		{regexp.MustCompile(`((gpu|kv)_cache_usage_perc|sglang[:_]token_usage)(\|gauge)?$`), "kv_usage"},
-		// The picker's queue is not simulated, so its requests wait in the engines.
-		{regexp.MustCompile(`flow_control_queue_size(\|gauge)?$`), "waiting"},
-		{regexp.MustCompile(`llm_d_epp_request_running(\|gauge)?$`), "running"},
-		{regexp.MustCompile(`flow_control_pool_saturation(\|gauge)?$`), "saturation"},
-	}
-)
-
-// metricOf returns the value of [fleet.Trigger].Metric for the name of a gauge, or "".
-func metricOf(gauge string) string {
-	for _, g := range gaugePatterns {
-		if g.name.MatchString(gauge) {
-			return g.metric
-		}
-	}
-	return ""
-}
-
-// hpaTrigger reads an item of spec.metrics that has a target for each pod.
-func hpaTrigger(item yamlNode) fleet.Trigger {
-	source := cmp.Or(item.get("pods"), item.get("external"))
-	return fleet.Trigger{
-		Metric:    metricOf(source.get("metric", "name").text()),
-		Threshold: source.get("target", "averageValue").quantity(),
-	}
-}
-
-// promQuery holds the parts of a query that matches [plainQuery]. It is zero for any other query.
-type promQuery struct{ aggregation, groupBy, gauge, fallback string }
-
-func queryOf(trigger yamlNode) promQuery {
-	m := plainQuery.FindStringSubmatch(strings.Join(strings.Fields(trigger.get("metadata", "query").text()), ""))
-	if m == nil {
-		return promQuery{}
-	}
-	return promQuery{
-		aggregation: m[1],
-		groupBy:     m[2] + m[4],
-		gauge:       m[3],
-		fallback:    m[5],
-	}
-}
-
-// hasSeveralSeries reports whether the result is more than one number, which is an error for KEDA
-// (pkg/scalers/prometheus_scaler.go). Without "on()", PromQL's "or" adds vector(0) to a series that has labels.
-func (q promQuery) hasSeveralSeries() bool {
-	keepsFallback := q.groupBy != "" && q.fallback == "orvector(0)"
-	return q.aggregation == "" || podLabel.MatchString(q.groupBy) || keepsFallback
-}
-
-// isSimulated reports whether the query gives what [fleet.Trigger] computes under a metric type. KEDA divides the
-// result by the number of pods unless the type is Value, so a mean is right only with that type.
-func (q promQuery) isSimulated(metricType string) bool {
-	switch {
-	case metricOf(q.gauge) == "saturation": // a sum would add up its stages
-		return q.aggregation == "max"
-	case metricType == "Value":
-		return q.aggregation == "avg" && !pickerGauge.MatchString(q.gauge)
-	}
-	return q.aggregation == "sum" || q.aggregation == ""
-}
-
-// kedaTrigger reads a Prometheus trigger of a ScaledObject.
-// It returns the zero value for a trigger that is not simulated.
-func kedaTrigger(item yamlNode) (t fleet.Trigger) {
-	metadata, metricType := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
-	q := queryOf(item)
-	if item.get("type").text() != "prometheus" || !q.isSimulated(metricType) {
-		return t
-	}
-	return fleet.Trigger{
-		Metric:              metricOf(q.gauge),
-		Threshold:           metadata.get("threshold").quantity(),
-		MetricType:          &metricType,
-		ActivationThreshold: metadata.get("activationThreshold").quantity(),
-	}
 }
 
 var capitalLetter = regexp.MustCompile(`[A-Z]`)

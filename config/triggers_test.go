@@ -1,0 +1,165 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+const runningSum = "sum(vllm:num_requests_running)"
+
+func kedaWith(fields string) string {
+	return strings.Replace(kedaManifest(runningSum, ""), "triggers:", fields+", triggers:", 1)
+}
+
+func hpaOn(source, name, target string) string {
+	return autoscalerManifest("HorizontalPodAutoscaler",
+		fmt.Sprintf("maxReplicas: 8, metrics: [{%s: {metric: {name: %q}, target: {%s}}}]", source, name, target))
+}
+
+func TestTheScrapeIntervalComesFromTheServersMonitor(t *testing.T) {
+	server := strings.Replace(chatServer, "  template:\n", "  template:\n    metadata: {labels: {app: chat}}\n", 1)
+	const (
+		ofPods    = "---\nkind: PodMonitor\nspec: {selector: {matchLabels: {app: chat}}, podMetricsEndpoints: [{interval: 10s}]}\n"
+		ofOthers  = "---\nkind: PodMonitor\nspec: {selector: {matchLabels: {app: epp}}, podMetricsEndpoints: [{interval: 5s}]}\n"
+		ofService = "---\nkind: ServiceMonitor\nspec: {selector: {matchLabels: {a: b}}, endpoints: [{interval: 1m}]}\n"
+		service   = "---\nkind: Service\nmetadata: {labels: {a: b}}\nspec: {selector: {app: chat}}\n"
+	)
+
+	for _, c := range []struct {
+		name, query, files string
+		set                []string
+		seconds            float64
+		hasNote            bool
+	}{
+		{name: "no monitor", query: runningSum, seconds: 30, hasNote: true},
+		{name: "own key", query: runningSum, set: []string{"cluster.scaling.hpa.scrape_interval_seconds=7"}, seconds: 7},
+		{name: "of other pods", query: runningSum, files: ofOthers, seconds: 30, hasNote: true},
+		{name: "of unknown pods", query: runningSum, files: ofService, seconds: 60},
+		{name: "one of three", query: runningSum, files: ofOthers + ofService + ofPods, seconds: 10},
+		{name: "two of the servers", query: runningSum, files: ofPods + ofService + service, seconds: 60, hasNote: true},
+		{name: "a router's metric", query: "sum(llm_d_epp_request_running)", files: ofOthers + ofPods, seconds: 5},
+	} {
+		b, err := deployedBase(t, server+kedaManifest(c.query, "")+c.files, c.set...)
+		p, notes := readingOf(t, b, err, metrics.Note)
+
+		expect.Equal(t, c.name, *p.Cluster.Scaling.HPA.ScrapeIntervalSeconds, c.seconds)
+		expect.Equal(t, c.name, strings.Contains(notes, "scraped every"), c.hasNote)
+	}
+}
+
+func TestAnAutoscalerWithoutBoundsIsNamed(t *testing.T) {
+	const pod = "containers: [{image: vllm/vllm-openai, args: [Qwen/Qwen3-8B]}]"
+	for file, want := range map[string]string{
+		"kind: Service\nspec: {template: {metadata: {annotations: {autoscaling.knative.dev/target: '10'}}, spec: {" + pod + "}}}": "An autoscaler",
+		"apiVersion: serving.knative.dev/v1\nkind: Service\nspec: {template: {spec: {" + pod + "}}}":                              "An autoscaler",
+		"kind: InferenceService\nspec: {predictor: {autoScaling: {metrics: []}, " + pod + "}}":                                    "ScaledObject that it has generated",
+	} {
+		b, err := deployedBase(t, file, "latency.gpu=h100-sxm")
+		_, cautions := readingOf(t, b, err, metrics.Caution)
+		expect.Says(t, file, cautions, want)
+	}
+}
+
+func writeScratchFile(t *testing.T, name, text string) string {
+	path := filepath.Join(t.TempDir(), name)
+	expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func TestAnAutoscalerThatMayExceedTheUsersGPUsLeavesTheFleetFixed(t *testing.T) {
+	path := writeScratchFile(t, "chat.yaml", chatServer+kedaManifest(runningSum, ""))
+	for gpus, policy := range map[int]string{3: fleet.None, 4: "hpa"} {
+		b, err := LoadBase(Sources{Deployments: []string{path}, Traceless: true, GPUs: gpus})
+		p, cautions := readingOf(t, b, err, metrics.Caution)
+
+		expect.Equal(t, gpus, p.Cluster.Scaling.Policy, policy)
+		expect.Equal(t, cautions, strings.Contains(cautions, "may take 4 GPUs"), policy == fleet.None)
+	}
+}
+
+// applyNamedEdit does to a manifest what a caution says.
+func applyNamedEdit(t *testing.T, manifest, caution string) string {
+	for _, edit := range []struct{ advice, field, replacement string }{
+		{`change its query to (.*)\.$`, `query: '.*?'`, "query: '%s'"},
+		{`set its metricType to (\w+)`, `metricType: \w+`, "metricType: %s"},
+		{`set its threshold to (.*)\.$`, `threshold: '.*?'`, "threshold: '%s'"},
+		{`change \[\w+\] to (\S+)\.$`, `\[\d+s\]`, "%s"},
+		{`set minReplicaCount \(min\) to (\d+)`, `minReplicaCount: \d+`, "minReplicaCount: %s"},
+	} {
+		if match := regexp.MustCompile(edit.advice).FindStringSubmatch(caution); match != nil {
+			return regexp.MustCompile(edit.field).ReplaceAllLiteralString(manifest, fmt.Sprintf(edit.replacement, match[1]))
+		}
+	}
+	t.Fatal("no edit in ", caution)
+	return ""
+}
+
+// After a long pause, requests of 50 s arrive every 2 s. An instance runs five, which nearly fill its KV cache.
+func TestTheEditThatACautionNamesMendsTheMistake(t *testing.T) {
+	const neededInstances = 5
+	log := "timestamp_s,prompt_tokens,completion_tokens\n0,1000,1\n"
+	for i := range 300 {
+		log += fmt.Sprint(400+2*i, ",1000,50\n")
+	}
+	set := append(strings.Fields("latency.model=fixed latency.prefill_ms=1 latency.decode_ms=1000 cluster.router.mode=round_robin"),
+		"engine.block_size=16", "engine.num_gpu_blocks=340", "engine.max_model_len=2000", "trace.path="+writeScratchFile(t, "log.csv", log))
+
+	simulate := func(autoscaler string) (maxInstances int, cautions []string) {
+		c, err := Load(Sources{Deployments: []string{writeScratchFile(t, "chat.yaml", chatServer+autoscaler)}, Set: set})
+		expect.NoError(t, err)
+		simulation, err := Prepare(t.Context(), c, Options{})
+		expect.NoError(t, err)
+		result, err := simulation.Run(t.Context())
+		expect.NoError(t, err)
+
+		for _, finding := range result.Summary.Findings {
+			if finding.Code == "trigger_mistake" {
+				cautions = append(cautions, finding.Text)
+			}
+		}
+		return int(result.Summary.Scaling.Max), cautions
+	}
+
+	for name, c := range map[string]struct {
+		query, metricType string
+		threshold         float64
+		minReplicas       int
+	}{
+		"mean":             {"avg(vllm:kv_cache_usage_perc)", "AverageValue", 0.6, 1},
+		"maximum":          {"max(vllm:num_requests_running)", "AverageValue", 4, 1},
+		"sum for each pod": {runningSum + " / count(kube_pod_info)", "AverageValue", 4, 1},
+		"quantile": {
+			"histogram_quantile(0.9, sum by (le) (rate(vllm:e2e_request_latency_seconds_bucket[2m])))", "AverageValue", 100, 1,
+		},
+		"bare gauge":       {"vllm:num_requests_running", "AverageValue", 4, 1},
+		"bare under Value": {"vllm:num_requests_running or vector(0)", "Value", 4, 1},
+		"second series":    {runningSum + " by (model) or vector(0)", "AverageValue", 4, 1},
+		"finish reasons":   {"rate(vllm:request_success_total[2m])", "Value", 0.05, 1},
+		"percent":          {"sum(vllm:kv_cache_usage_perc)", "AverageValue", 70, 1},
+		"short range":      {"sum(rate(vllm:generation_tokens_total[30s]))", "AverageValue", 3, 1},
+		"never wakes":      {runningSum, "AverageValue", 4, 0},
+		"four at once":     {"avg by (model) (vllm:kv_cache_usage_perc) or vector(0)", "AverageValue", 60, 0},
+	} {
+		manifest := autoscalerManifest("ScaledObject", fmt.Sprintf(
+			"minReplicaCount: %d, maxReplicaCount: 12, triggers: [{type: prometheus, metricType: %s, metadata: {query: '%s', threshold: '%g'}}]",
+			c.minReplicas, c.metricType, c.query, c.threshold))
+		before, cautions := simulate(manifest)
+
+		for _, caution := range cautions {
+			manifest = applyNamedEdit(t, manifest, caution)
+		}
+		after, remaining := simulate(manifest)
+
+		if before >= neededInstances || after < neededInstances || remaining != nil {
+			t.Errorf("%s: %d instances, then %d and %q after %q", name, before, after, remaining, cautions)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package fitting
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/monitoring/promql"
+	"github.com/reprise-sim/reprise/internal/monitoring/servermetric"
+	"github.com/reprise-sim/reprise/internal/run"
+)
+
+// dropDeployedQueries keeps the queries of a deployment's autoscaler out of a fit. The times of the real scrapes are
+// unknown, and a trigger on a latency would resize the fleet with the very speed that is being fitted. A pool keeps its
+// autoscaler only if a plain metric can stand for each query.
+func dropDeployedQueries(plan *run.Plan) {
+	for i := range plan.Pools {
+		scaling := &plan.Pools[i].Scaling
+		if plan.Pools[i].DeployedPolicyKey == "" || scaling.Policy != "hpa" || scaling.HPA.Triggers == nil {
+			continue
+		}
+
+		if triggers, ok := asMetricTriggers(*scaling.HPA.Triggers, scaling.Min); ok {
+			scaling.HPA.Triggers = &triggers
+			continue
+		}
+		scaling.Policy = fleet.None
+		plan.Findings = slices.Clone(plan.Findings)
+		plan.Findings.Add("deployment_reading",
+			"An autoscaler controls the number of servers, but the comparison with your measurements does not follow its queries.")
+	}
+}
+
+var metricByMeaning = map[servermetric.Meaning]string{
+	servermetric.Waiting:    "waiting",
+	servermetric.Running:    "running",
+	servermetric.InFlight:   "running",
+	servermetric.KVUsage:    "kv_usage",
+	servermetric.Saturation: "saturation",
+}
+
+func asMetricTriggers(triggers []fleet.Trigger, minInstances int) (_ []fleet.Trigger, ok bool) {
+	triggers = slices.Clone(triggers)
+	canWake := minInstances > 0
+	for i := range triggers {
+		t := &triggers[i]
+		if t.Query == "" {
+			canWake = canWake || t.Metric == "waiting"
+			continue
+		}
+
+		gauge := plainGaugeOf(t)
+		if gauge == nil || (gauge.Meaning == servermetric.KVUsage && t.Threshold > 1) {
+			return nil, false
+		}
+		t.Query, t.Metric = "", metricByMeaning[gauge.Meaning]
+		canWake = canWake || gauge == servermetric.PickerQueue
+	}
+	return triggers, canWake
+}
+
+// plainGaugeOf returns the gauge of a query that computes what a trigger with a metric does, or nil.
+func plainGaugeOf(t *fleet.Trigger) *servermetric.Metric {
+	query, err := promql.Parse(t.Query)
+	if err != nil || query.HasSeveralSeries(fleet.MaxTarget) {
+		return nil
+	}
+	operator, gauge := query.PlainAggregation()
+	if gauge == nil || metricByMeaning[gauge.Meaning] == "" || gauge.Exporter == servermetric.PickerEndpoint {
+		return nil
+	}
+
+	isPlain := operator == "sum"
+	if gauge.Meaning == servermetric.Saturation {
+		isPlain = operator == "max"
+	} else if optional.Or(t.MetricType, "") == "Value" {
+		isPlain = operator == "avg" && gauge.IsPerInstance()
+	}
+	if !isPlain {
+		return nil
+	}
+	return gauge
+}
