@@ -184,6 +184,9 @@ func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 		if s.Dashed {
 			targets = append(targets, h.Span(h.Class("target"), g.Text(s.Name)))
 		}
+		if s.Label != "" {
+			targets = append(targets, LegendKey(s.ColourName(), g.Text(s.Label)))
+		}
 	}
 	return h.Figure(
 		h.ID("plot-"+p.Key),

@@ -63,6 +63,10 @@ type Series struct {
 	Uncertain bool `json:"-"`
 	// MeasuredFrom is the x at which the run's warm-up ends. Earlier points do not set the y axis.
 	MeasuredFrom float64 `json:"measuredFrom,omitempty"`
+	// Label tells apart several lines of one run, in the caption and the tooltip.
+	Label string `json:"label,omitempty"`
+	// Columns names the packed times and values of a line over time, unless the plot's key decides them.
+	Columns []string `json:"columns,omitempty"`
 }
 
 // ColourName names the colour of the series.

@@ -45,6 +45,7 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 		{"many", []string{flat("many", "trace.path="+manyRequests(t, 100_000), "cluster.num_instances=32")}, ""},
 		{"rejected", []string{flat("rejected", "limits.requests=50", "engine.num_gpu_blocks=2")}, "parts plot-ttft plot-tpot plot-e2e plot-ttft-time plot-tpot-time plot-completed"},
 		{"faults", []string{flat("faults", "sla={ttft_ms: 2000, itl_ms: 50, e2e_ms: 20000}", "cluster.num_instances=4", "cluster.faults=[{at_ms: 20000, instance: 1, kind: crash}]")}, ""},
+		{"autoscaled", []string{flat("autoscaled", autoscaledKeys...)}, ""},
 		{"warm", []string{flat("warm", "metrics.warm_up.seconds=20", "sla={ttft_ms: 2000}")}, ""},
 		{"tasks", []string{simulateExample(t, "tasks", "sessions.yaml")}, ""},
 		{"agents", []string{simulateAgent(t, "slow"), simulateAgent(t, "fast", "arrival.tools=scaled:0.5")}, ""},

@@ -57,7 +57,7 @@ func (rep *Report) timePlots() (plots []page.Plot) {
 		From:  fromMs,
 		To:    toMs,
 	}
-	plots = rep.latencyPlots(x)
+	plots = append(rep.latencyPlots(x), rep.triggerPlots(x)...)
 
 	for _, s := range allTimeSeries {
 		p := page.Plot{

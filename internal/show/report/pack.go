@@ -143,6 +143,7 @@ func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantil
 			p.packNumbers(packedColumn{Name: s.key, Unit: 1}, s.samples(r))
 		}
 	}
+	p.packTriggers(r.triggers)
 	return p.columns
 }
 

@@ -18,10 +18,14 @@ func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 	var constants []string
 	weights := rep.plotWeights()
 	for _, p := range lists.Filter(rep.timePlots(), page.Plot.IsWorthDrawing) {
+		if isAutoscalerPlot(p) {
+			weights[p.Key] = weights[autoscalerPlotPrefix] // equal weights keep these plots together
+		}
+
 		levels := p.Levels()
 		// A constant latency still shows on which side of its target it lies.
 		hasTarget := slices.ContainsFunc(p.Series, func(s page.Series) bool { return s.Dashed })
-		if levels == nil || hasTarget {
+		if levels == nil || hasTarget || isAutoscalerPlot(p) {
 			shown = append(shown, p)
 			continue
 		}
@@ -77,6 +81,7 @@ func (rep *Report) plotWeights() map[string]float64 {
 			continue
 		}
 		raise("offered", explains)
+		raise(autoscalerPlotPrefix, explains)
 		if fractionAbove[compare.TTFT] > 0 {
 			raise("waiting", explains)
 		}

@@ -49,6 +49,7 @@ type run struct {
 	fleetSamples     runs.Fleet
 	routingDecisions []runs.Decisions
 	faultEvents      []page.Event
+	triggers         []*triggerHistory
 	primingEndMs     float64     // when the calls that prime the caches had ended
 	tasks            []runs.Task // nil unless tasks have several calls
 }
@@ -108,6 +109,10 @@ func (r *run) readDetails() (err error) {
 		return err
 	}
 	r.faultEvents, err = r.readFaults()
+	if err != nil {
+		return err
+	}
+	r.triggers, err = r.readTriggers()
 	if err != nil {
 		return err
 	}

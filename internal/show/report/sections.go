@@ -172,7 +172,7 @@ func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
 	}
 
 	plot := func(p page.Plot) g.Node {
-		if p.Y.Unit == "ms" {
+		if p.Y.Unit == "ms" || isAutoscalerPlot(p) {
 			return page.HTMLPlot(p, widePlotWidth, 136)
 		}
 		return page.HTMLPlot(p, widePlotWidth, 82)

@@ -25,7 +25,7 @@ function measured(shape, from) {
 
 /** A plot that svg.go drew. It moves the lines and ticks when the view or the runs shown change, and reads values out. */
 class Chart {
-  /** @type {{run: Run, element: HTMLElement, shape: Shape, measuredFrom: number}[] | undefined} the runs shown; computed when first needed */
+  /** @type {{name: string, element: HTMLElement, shape: Shape, measuredFrom: number}[] | undefined} the runs shown; computed when first needed */
   visible
   /** @type {ReturnType<typeof scaleFor> | undefined} */
   y
@@ -54,9 +54,9 @@ class Chart {
   measure() {
     this.visible = this.plot.series.filter(s => this.runs[s.run - 1]?.shown).map(s => {
       const run = this.runs[s.run - 1]
-      const element = find(`[data-run="${s.run}"]`, this.area)
-      const shape = s.line ? { line: s.line, band: [] } : shapeOverTime(this.plot.key, run, this.view)
-      return { run, element, shape: find('polygon', element) ? shape : { ...shape, band: [] }, measuredFrom: s.measuredFrom ?? -Infinity }
+      const element = findAll('.lines > g', this.area)[this.plot.series.indexOf(s)]
+      const shape = s.line ? { line: s.line, band: [] } : shapeOverTime(this.plot.key, run, this.view, s.columns)
+      return { name: s.label ?? run.name, element, shape: find('polygon', element) ? shape : { ...shape, band: [] }, measuredFrom: s.measuredFrom ?? -Infinity }
     })
     const values = this.visible.flatMap(({ shape, measuredFrom }) => measured(shape, measuredFrom).map(point => point[1]))
     values.push(...this.targets)
@@ -110,10 +110,10 @@ class Chart {
     const { left, width } = this.area.getBoundingClientRect()
     const span = this.range.to - this.range.from
     const x = this.range.from + span * Math.max(0, Math.min(1, (e.clientX - left) / width))
-    const hits = visible.flatMap(({ run, element, shape }) => {
+    const hits = visible.flatMap(({ name, element, shape }) => {
       const point = pointAt(shape.line, x, span / 50)
       const fill = find('polyline', element).getAttribute('stroke') ?? ''
-      return point && Math.abs(this.share(point[0]) - 0.5) <= 0.501 ? [{ run, point, fill }] : []
+      return point && Math.abs(this.share(point[0]) - 0.5) <= 0.501 ? [{ name, point, fill }] : []
     })
     if (hits.length === 0) return []
     const at = hits[0].point[0]
@@ -121,10 +121,10 @@ class Chart {
       svg('line', { x1: percent(this.share(at)), x2: percent(this.share(at)), y2: '100%' }),
       ...hits.map(({ point, fill }) => svg('circle', { cx: percent(this.share(point[0])), cy: percent(1 - y.share(point[1])), r: '4', fill })))
     const heading = this.overTime && span > 100_000 ? 1000 * Math.round(at / 1000) : at
-    return [quantity(heading, this.plot.x.unit), ...hits.map(({ run, point, fill }) => {
+    return [quantity(heading, this.plot.x.unit), ...hits.map(({ name, point, fill }) => {
       const swatch = html('i', '')
       swatch.style.background = fill
-      return html('span', 'key', swatch, run.name, html('b', '', quantity(point[1], this.plot.y.unit)))
+      return html('span', 'key', swatch, name, html('b', '', quantity(point[1], this.plot.y.unit)))
     })]
   }
 }

@@ -59,8 +59,9 @@ function tails(run, values, view) {
   return { line, band: [...line, ...along(0.5).reverse()] }
 }
 
-/** @param {string} key of the plot @param {Run} run @param {View} view @returns {Shape} */
-function shapeOverTime(key, run, view) {
+/** @param {string} key of the plot @param {Run} run @param {View} view @param {string[]} [columns] of times and values @returns {Shape} */
+function shapeOverTime(key, run, view, columns) {
+  if (columns) return thin(run.numbers[columns[0]], run.numbers[columns[1]], view)
   const { arrival, life, time } = run.numbers
   if (key.endsWith('-time')) return tails(run, run.numbers[key.replace('-time', '')], view)
   switch (key) {

@@ -5,7 +5,7 @@ type Point = [number, number]
 interface Axis { unit: string; log: boolean; from: number; to: number }
 
 /** A run's series over time has no line: the script computes it from the run's columns. Targets have run 0. */
-interface Plot { key: string; x: Axis; y: Axis; series: { run: number; line?: Point[]; measuredFrom?: number }[] }
+interface Plot { key: string; x: Axis; y: Axis; series: { run: number; line?: Point[]; measuredFrom?: number; label?: string; columns?: string[] }[] }
 
 /** What a series draws. */
 interface Shape { line: Point[]; band: Point[] }
