@@ -2,6 +2,7 @@ package formats
 
 import (
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
@@ -14,10 +15,14 @@ func init() {
 		isTable:         true,
 		acceptedOptions: logOptions,
 		Open: func(inputs []*trace.Input, o Options) (trace.Trace, error) {
-			if err := sheet.Idle(o.BlockSize, o.IDs, o.IDsCover); err != nil {
+			err := readerkit.RejectBlockOptions(0, o.IDs, o.IDsCover, "a request log has no such rule for block ids")
+			if err != nil {
 				return nil, err
 			}
-			return sheet.OpenWith(inputs, o.forLog())
+
+			options := o.forLog()
+			options.BlockSize = o.BlockSize
+			return sheet.OpenWith(inputs, options)
 		},
 	})
 }

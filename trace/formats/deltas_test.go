@@ -2,12 +2,14 @@ package formats
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -97,5 +99,35 @@ func TestASessionTableWithoutIDsMayEndInTotals(t *testing.T) {
 		if r.Calls != 2 || r.InputTokens != want {
 			t.Errorf("%s: %d calls with %d input tokens, want 2 with %d", prompts, r.Calls, r.InputTokens, want)
 		}
+	}
+}
+
+func TestPromptsThatFailToGrowAreNotReadAsWholeSilently(t *testing.T) {
+	for name, c := range map[string]struct {
+		lengths []int
+		fields  string
+		options Options
+		warns   bool
+	}{
+		"a long first turn":      {lengths: []int{6000, 500, 500}, warns: true},
+		"equal turns":            {lengths: []int{500, 500}, warns: true},
+		"turns with timestamps":  {lengths: []int{500, 400}, fields: `,"timestamp":0`, warns: true},
+		"one of four":            {lengths: []int{100, 200, 300, 100, 200}, warns: true},
+		"one of five":            {lengths: []int{100, 200, 300, 100, 200, 300}},
+		"growth without answers": {lengths: []int{500, 510, 520}},
+		"a repeated prompt":      {lengths: []int{500, 500}, fields: `,"hash_ids":[1]`},
+		"stated by the format":   {lengths: []int{500, 500}, options: Options{Format: "mooncake"}},
+		"stated as whole":        {lengths: []int{500, 500}, options: Options{Prompts: trace.PromptsWhole}},
+	} {
+		rows, wholeTokens := "", 0
+		for _, length := range c.lengths {
+			rows += fmt.Sprintf(`{"session_id":"s","input_length":%d,"output_length":50%s}`+"\n", length, c.fields)
+			wholeTokens += length
+		}
+
+		report := openText(t, rows, c.options).Report()
+
+		expect.Equal(t, name, report.InputTokens, int64(wholeTokens))
+		expect.Equal(t, name, strings.Contains(fmt.Sprint(report.Notes), "--format mooncake-delta"), c.warns)
 	}
 }

@@ -283,6 +283,10 @@ func (r *reader) Describe(header *trace.Header, report *trace.Report) error {
 		text := fmt.Sprintf("%d of %d later turns share no prefix with the previous turn: %s",
 			d.numUnrelatedTurns, stats.numPauses, promptsAddedAdvice)
 		report.AddNote(trace.Note{Text: text, Advice: promptsAddedAdvice})
+	case format.userOptions.Prompts == "auto" && d.promptsFailToGrow(stats.numPauses):
+		text := fmt.Sprintf("each row is read as a whole prompt, but %d of %d later turns are no longer than the turn before: %s",
+			d.numUngrownTurns, stats.numPauses, deltaFormatAdvice)
+		report.AddNote(trace.Note{Text: text, Advice: deltaFormatAdvice})
 	}
 
 	modelAdvice := readerkit.PickModel // picking a model reads the rows as a request log
@@ -336,4 +340,6 @@ var (
 	promptsAddedAdvice = advice.On("trace.prompts", "if rows hold only the new tokens, use --prompts added")
 	secondsAdvice      = advice.On("trace.time_unit", "(--time-unit s reads seconds)")
 	timeUnitAdvice     = advice.On("trace.time_unit", "(--time-unit s or ms states the unit)")
+	deltaFormatAdvice  = advice.On("trace.format",
+		"if each row adds to its session's history, as in AIPerf, use --format mooncake-delta, and otherwise --format mooncake")
 )

@@ -21,10 +21,17 @@ type deltaEvidence struct {
 	hasCounterexample    bool // some later turn does not look like a delta from AIPerf
 	numShortTurns        int  // later turns too short to hold the previous turn, after a full block was sent
 	numUnrelatedTurns    int  // later turns that do not start with the previous turn's first block
+	numUngrownTurns      int  // later turns that are no longer than the previous prompt, and not known to repeat its start
 }
 
 func (d *deltaEvidence) conclusive() bool {
 	return !d.hasCounterexample && d.numShortTurns >= minShortTurns
+}
+
+// promptsFailToGrow reports whether over a fifth of the later turns cannot hold their history. Deltas of random lengths
+// fail to grow in every second turn, whereas an agent that compacts its context in every tenth turn stays below the limit.
+func (d *deltaEvidence) promptsFailToGrow(numLaterTurns int) bool {
+	return 5*d.numUngrownTurns > numLaterTurns
 }
 
 // hasWriterLayout recognizes a later turn in the layout of [Writer], which writes only whole prompts. The files of
@@ -48,6 +55,11 @@ func (d *deltaEvidence) addSession(rows []row, order []int) {
 		}
 		if len(previous.blockIDs) > 1 && len(current.blockIDs) > 0 && previous.blockIDs[0] != current.blockIDs[0] {
 			d.numUnrelatedTurns++
+		}
+
+		repeatsStart := len(previous.blockIDs) > 0 && len(current.blockIDs) > 0 && previous.blockIDs[0] == current.blockIDs[0]
+		if current.inputTokens <= previous.inputTokens && !repeatsStart && !current.hasWriterLayout {
+			d.numUngrownTurns++
 		}
 
 		sawFullBlock = sawFullBlock || (len(previous.blockIDs) > 0 && previous.inputTokens >= DefaultBlockSize)

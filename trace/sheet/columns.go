@@ -361,7 +361,7 @@ func Sniff(head []byte) bool {
 
 // validateHeader rejects a header that lacks token counts or is ambiguous.
 func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
-	if c.Column("hash_ids") >= 0 && !c.options.timesOnly {
+	if c.Column("hash_ids") >= 0 && !c.options.timesOnly && !c.options.readsBlockIDs() {
 		return place.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OtherFormatError("mooncake"))
 	}
 

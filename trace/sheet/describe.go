@@ -82,6 +82,9 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 	format.filler.numLackingCounts = r.stats.numLackingCounts
 	format.filler.arrivalSpread = format.chooseSpreading(r.stats.ticks, report)
 	format.filler.sharingRules, err = r.stats.chooseSharing(&format.options, report)
+	if format.tokensPerBlockID > 0 {
+		r.describeBlockIDs(header, report)
+	}
 
 	if file := format.files[r.currentInput]; file != nil && file.measures != nil && file.measures.stampsAreEnds {
 		addToSummary(report, "arrivals are the logged ends less the latencies")

@@ -48,6 +48,8 @@ func (f *logFormat) filterDuplicate(row *logRow) error {
 
 // logStats counts what the optional columns say of the requests, during validation.
 type logStats struct {
+	numWithoutBlockIDs int // calls that have a full block but no ids, in a log that has ids
+
 	identityHashes, sessionHashes []uint64 // a hash for each row that has one
 	models                        readerkit.ModelCounts
 	evidenceByModel               map[string]*usage.Evidence

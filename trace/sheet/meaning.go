@@ -35,6 +35,8 @@ const (
 	colEndpoint  // the method, the path or the type of a call
 	colSpanKind  // the kind of a span; found only through an exporterSpec
 	colModelRuns // the entries of Anthropic's usage.iterations
+	colBlockIDs  // read only if the user names it
+	colBlockSize
 	numMeanings
 )
 
@@ -61,6 +63,7 @@ var meaningNames = [numMeanings][]string{
 	colEndpoint: columnKeys(
 		`method http_method path http_path url_path uri url route endpoint call_type operation operation_name`),
 	colModelRuns: columnKeys(`usage_iterations usage_object_iterations`),
+	colBlockSize: columnKeys(`block_size`),
 }
 
 // exporterPrefixes may precede a known column name, as in usage.total_tokens. The name of a count may precede only a
@@ -146,6 +149,8 @@ func (c *columnSet) usesMeaning(m columnMeaning, o *Options) bool {
 		return true
 	case colSession:
 		return usesSharing && !c.hasSingleSession
+	case colBlockIDs, colBlockSize:
+		return o.readsBlockIDs()
 	case colEndpoint:
 		return o.fillsGaps()
 	case colPriority:

@@ -22,6 +22,7 @@ type Options struct {
 	ClassColumn  string  // the column that holds each request's class
 	Columns      Columns // the columns that the user named
 	TimeUnit     string  // unit of numeric times, such as "ms"; it overrides the column's name
+	BlockSize    int     // tokens for each id in Columns.BlockIDs; if 0, the column block_size says
 	// Plain takes every row as a request, with its input and output counts as written.
 	Plain bool
 	// Logged reads a log as version 0.5.0 did: it keeps coarse times, leaves out rows without counts, and puts

@@ -43,6 +43,7 @@ type logRow struct {
 	cacheEvidence  usage.Evidence
 	overlap        usageOverlap
 	images         rowImages
+	blockIDs       []uint64
 	// addedCached and addedReasoning are set if such tokens were added to the counts, because the provider counts them
 	// separately. reasoningFromTotal is set if the reasoning tokens were derived from the row's total.
 	addedCached, addedReasoning, reasoningFromTotal bool
@@ -154,7 +155,10 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 		r.noteUnknownCacheStatus(file)
 	}
 	r.readServingResult(file, row, slab)
-	return r.readIdentity(file, row, slab)
+	if err := r.readIdentity(file, row, slab); err != nil || !file.hasMeaning(colBlockIDs) {
+		return err
+	}
+	return r.readBlockIDs(file, row)
 }
 
 // reasonRowOfTotals is the reason for leaving out the last row of a spreadsheet.
@@ -366,6 +370,9 @@ func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *tra
 
 	r.format.attachNames(row, node, slab)
 	row.images.attach(node, slab)
+	if r.format.tokensPerBlockID > 0 {
+		node.Input = r.promptOfBlockIDs(row, id)
+	}
 	if r.format.filler.sharingSource == SharingLogged {
 		node.Keep = min(row.cachedTokens, row.inputTokens) // for [promptBuilder.fillCall], which clears it
 	}

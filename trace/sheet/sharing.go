@@ -39,6 +39,11 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 		turnsBySession:     countDuplicates(s.sessionHashes),
 		fillsGaps:          options.fillsGaps(),
 	}
+	if options.readsBlockIDs() { // nothing needs to be inferred
+		rules.sharingSource = SharingNone
+		return rules, nil
+	}
+
 	if rules.sharingSource == "" {
 		rules.sharingSource = s.bestSharingSource(options, len(rules.turnsBySession) > 0, report)
 	}

@@ -102,6 +102,7 @@ type logFormat struct {
 	pendingLenders     *lenderPool     // nil except during the pass that collects them
 	lenders            lenderPool
 
+	tokensPerBlockID int // 0 unless the rows' own block ids are read
 	filler           gapFiller
 	failures         []failedRequest
 	numFailedAnswers int // rows that failed after some output
@@ -161,6 +162,10 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		columns.defaultUnit = milliseconds
 	}
 	columns.inferDecimalMark(head)
+	if err := f.settleBlockSize(file, head); err != nil {
+		return err
+	}
+
 	if columns.hasRole(roleArrival) {
 		file.arrivalSample = columns.detectClock(head)
 	} else {

@@ -23,6 +23,7 @@ type suspectColumn struct {
 var meaningByFieldKind = map[readerkit.FieldKind]columnMeaning{
 	readerkit.LikeCached: colCacheRead, readerkit.LikeReasoning: colReasoning,
 	readerkit.LikeModel: colModel, readerkit.LikeSession: colSession,
+	readerkit.LikeBlockIDs: colBlockIDs,
 }
 
 // isPromising reports whether the reader may have a use for a field, or a warning about it.
@@ -40,7 +41,7 @@ func (c *columnSet) isPromising(name string) bool {
 func (c *columnSet) watchIfSuspect(column int) {
 	kind, key := readerkit.GuessFieldKind(c.Names[column]), c.Keys[column]
 	m, hasMeaning := meaningByFieldKind[kind]
-	sharingChosen := c.options.Sharing != "" && (m == colSession || m == colCacheRead)
+	sharingChosen := c.options.Sharing != "" && (m == colSession || m == colCacheRead || m == colBlockIDs)
 	_, rank := meaningOf(key)
 
 	switch {
@@ -51,6 +52,7 @@ func (c *columnSet) watchIfSuspect(column int) {
 		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, kind})
 	case kind == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):
 	case hasMeaning && (c.hasMeaning(m) || c.isUserNamed(meaningSettingKeys[m]) || sharingChosen):
+	case kind == readerkit.LikeCached && c.options.readsBlockIDs():
 	case c.origins[column] == inPath && !hasMeaning:
 	case matchesKey(c.exporter.misleadingKeys, key) || matchesKey(c.exporter.redundantKeys, key):
 	// The column is read, or another column is read in its place.

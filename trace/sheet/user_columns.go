@@ -36,6 +36,7 @@ type Columns struct {
 	Instance   string `yaml:"instance,omitempty" json:"instance,omitempty" doc:"server that answered"`
 	Priority   string `yaml:"priority,omitempty" json:"priority,omitempty" doc:"priority of the request, as the server was given it"`
 	Adapter    string `yaml:"adapter,omitempty" json:"adapter,omitempty" doc:"name of the LoRA adapter"`
+	BlockIDs   string `yaml:"block_ids,omitempty" json:"block_ids,omitempty" doc:"list of the ids or hashes of the prompt's blocks"`
 }
 
 // NoColumn, as a name in [Columns], says that a log lacks the property, even if a column has a known name for it.
@@ -65,6 +66,7 @@ func (c Columns) settings() []columnSetting {
 		{"instance", c.Instance},
 		{"priority", c.Priority},
 		{"adapter", c.Adapter},
+		{"block_ids", c.BlockIDs},
 	}
 }
 
@@ -104,6 +106,7 @@ var (
 		colRequestCount:  "requests",
 		colPriority:      "priority",
 		colAdapter:       "adapter",
+		colBlockIDs:      "block_ids",
 	}
 	measureSettingKeys = [numMeasures]string{
 		measureTTFT:     "ttft",

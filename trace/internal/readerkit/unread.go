@@ -28,6 +28,7 @@ const (
 	LikeModel
 	LikeSession
 	LikeParts
+	LikeBlockIDs
 
 	// The kinds from here on mean that a row is not one plain text request.
 	LikeRepeats
@@ -41,6 +42,7 @@ const (
 func (k FieldKind) String() string {
 	return [...]string{"", "a count of tokens", "a count of cached tokens",
 		"a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
+		"the block ids of the prompt",
 		"a number of requests", "a sampling rate", "a number of outputs",
 		"images or other media", "an adapter", "a cache salt"}[k]
 }
@@ -69,6 +71,8 @@ var (
 	likeReasoning = regexp.MustCompile(`reasoning|thinking|thought`)
 	likeModel     = regexp.MustCompile(`(model|\bllm|\bdeployment) ?(name|id|slug|permaslug|alias|version|used|key)?$`)
 	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$|^(thread|dialog|dialogue)$`)
+	// Mooncake's own name, hash_ids, is left to the formats that define it.
+	likeBlockIDs = regexp.MustCompile(`(\b(block|total|prefix|prompt|input|kv|chunk) ?(hashes|hash ?ids)|\bblock ?ids|^hashes)$`)
 	// A token field that is a limit, a rate, a price, a time or an id does not count the tokens of a call.
 	notTokenCount = regexp.MustCompile(
 		`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
@@ -86,6 +90,8 @@ func GuessFieldKind(name string) FieldKind {
 		return work
 	case strings.HasPrefix(words, "hash ids "): // as in RAGPulse
 		return LikeParts
+	case likeBlockIDs.MatchString(words) && !strings.Contains(words, "output"):
+		return LikeBlockIDs
 	case likeSession.MatchString(words):
 		return LikeSession
 	case likeModel.MatchString(words):
@@ -120,6 +126,8 @@ func (k FieldKind) Fits(value string) bool {
 			!slices.Contains(nonNameValues, value)
 	case LikeParts:
 		return value != "" && value != "[]"
+	case LikeBlockIDs:
+		return strings.ContainsAny(value, "[,;| ") && value != "[]"
 	}
 
 	n, err := strconv.ParseUint(strings.TrimSuffix(value, ".0"), 10, 31)
@@ -281,6 +289,8 @@ func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 		case f.hasFittingValue && f.kind.ChangesWork():
 			workWarnings = append(workWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
 			hasSamplingRate = hasSamplingRate || f.kind == LikeSampling
+		case f.hasFittingValue && f.kind == LikeBlockIDs && format == "mooncake":
+			unreadWarnings = append(unreadWarnings, fmt.Sprintf("%s looks like %v (rename it to hash_ids)", name, f.kind))
 		case f.hasFittingValue:
 			unreadWarnings = append(unreadWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
 		case len(models) > 1 && notes == nil && u.Sampled:
