@@ -41,6 +41,7 @@ func (r *Repetition) addFindings() {
 		findings.Add("server_lost", "%s, so replay again once the server is back.", usererr.Of(err).Statement())
 	}
 	r.Failures.addFindings(findings)
+	r.Tools.addFindings(findings)
 	if why := r.invalidReason(); why != "" {
 		findings.Add("invalid_run", "The run is invalid: %s; lower the load or give the client more resources.", why)
 	}

@@ -105,6 +105,15 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 	}
 }
 
+// addFindings warns if every tool that came to its end has failed. Some failures are a part of an agent's work.
+func (r *ToolRuns) addFindings(findings *metrics.Findings) {
+	if r.Failed > 0 && r.Failed == r.Run-r.Unfinished {
+		findings.Add("tools_failed",
+			"Every executed tool failed (such as %s), so the tasks may look faster than they are: check that each --tool-command works in a shell.",
+			r.Such)
+	}
+}
+
 // String returns the summary line for tools.
 func (r *ToolRuns) String() string { return "tools: " + r.describeCounts() }
 
