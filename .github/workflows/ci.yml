@@ -38,7 +38,7 @@ jobs:
         run: |
           .ci/run build integrations site packages | tee "$RUNNER_TEMP/ci.log"
           grep -q 'missing tools: none;' "$RUNNER_TEMP/ci.log"
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with:
           name: site
           path: bin/site
@@ -68,7 +68,7 @@ jobs:
         with:
           python-version: "3.11"
       - run: make dist
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with:
           name: reprise-${{ github.ref_name }}
           path: dist
