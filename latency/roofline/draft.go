@@ -29,6 +29,7 @@ func newDrafter(s Setup) (*draftModel, error) {
 		return nil, nil
 	}
 
+	graphs := newVerifyGraphs(&s)
 	s.Draft = latency.Draft{}
 	s.Measured = nil
 	s.TwoBatches = false
@@ -38,7 +39,7 @@ func newDrafter(s Setup) (*draftModel, error) {
 	s.Engine.SequenceMs = 0
 	s.Serial = false
 
-	m, err := New(s)
+	m, err := newWithGraphs(s, graphs)
 	return &draftModel{m, float64(tokens), block}, err
 }
 

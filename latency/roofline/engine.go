@@ -125,14 +125,10 @@ func (e *Engine) padToGraphSize(n int64) int64 {
 	switch {
 	case n > int64(e.GraphTokens):
 		return n
-	case n <= 2:
-		return n
 	case n <= 4:
-		return 4
-	case n <= 256:
-		return min((n+7)/8*8, int64(e.GraphTokens))
+		return usualGrid.roundUp(n)
 	}
-	return min((n+15)/16*16, int64(e.GraphTokens))
+	return min(usualGrid.roundUp(n), int64(e.GraphTokens))
 }
 
 // fitsFullGraph reports whether a pass runs as a full CUDA graph.

@@ -112,10 +112,16 @@ func (m *Model) paddedTokens(p *latency.Pass, st *stepState) int64 {
 		tokens = max(tokens, p.Padded)
 	}
 	tokens -= m.deployment.SkippedPrefill(p)
-	if st.usesFullGraph && !m.unpadded {
-		return m.engine.padToGraphSize(tokens)
+	if !st.usesFullGraph || m.unpadded {
+		return tokens
 	}
-	return tokens
+
+	width := m.verifyGraphs.tokensPerRequest
+	verifiesAllDrafts := width > 0 && tokens > 0 && p.DecodeNew == p.DecodeSeqs*width && tokens%width == 0
+	if verifiesAllDrafts {
+		return min(m.verifyGraphs.paddedRequests(tokens/width)*width, int64(m.engine.GraphTokens))
+	}
+	return m.engine.padToGraphSize(tokens)
 }
 
 // PaddedTokens returns the tokens that each rank of a step computes outside attention.

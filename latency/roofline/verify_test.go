@@ -1,6 +1,9 @@
 package roofline
 
 import (
+	"fmt"
+	"math"
+	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -76,5 +79,58 @@ func TestADraftModelIsDescribedWithItsDepth(t *testing.T) {
 		s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole())
 		s.Draft = latency.Draft{Method: method, Tokens: 3}
 		expect.Says(t, method, mustNewModel(t, s).Predicts(), "a draft model of "+depth)
+	}
+}
+
+// sizesFrom returns Python's range(first, last + 1, stride).
+func sizesFrom(first, last, stride int64) (sizes []int64) {
+	for n := first; n <= last; n += stride {
+		sizes = append(sizes, n)
+	}
+	return sizes
+}
+
+// The lists are built as the engines build them, and searched for the first graph that holds the batch.
+func TestAVerificationIsPaddedToTheRequestsOfACapturedGraph(t *testing.T) {
+	usual := slices.Concat([]int64{1, 2, 4}, sizesFrom(8, 256, 8), sizesFrom(272, 512, 16))
+	sglang := slices.Concat(sizesFrom(1, 8, 1), sizesFrom(10, 32, 2), sizesFrom(40, 64, 4))
+	var blackwell []int64
+	for n := int64(1); n <= 64; {
+		blackwell = append(blackwell, n)
+		stride := int64(1) << int(math.Log2(max(1, 0.65*math.Cbrt(float64(n*n)))))
+		n = (n/stride + 1) * stride
+	}
+
+	for _, width := range []int64{2, 3, 5, 8} {
+		var rounded []int64
+		for _, tokens := range usual {
+			rounded = append(rounded, (tokens+width-1)/width)
+		}
+
+		for _, c := range []struct {
+			engine, gpu string
+			captured    []int64
+		}{
+			{engine: "vllm", gpu: "h100-sxm", captured: slices.Sorted(slices.Values(slices.Concat(usual, rounded)))},
+			{engine: "vllm", gpu: "b200-sxm", captured: blackwell},
+			{engine: "vllm-0.12", gpu: "h100-sxm", captured: rounded},
+			{engine: "sglang", gpu: "h100-sxm", captured: sglang},
+			{engine: "trtllm", gpu: "h100-sxm", captured: usual},
+		} {
+			s := catalogueSetup(t, "llama-3.1-8b", c.gpu, "", c.engine, work.Sole())
+			s.Draft = latency.Draft{Method: "eagle", Tokens: int(width - 1)}
+			m := mustNewModel(t, s)
+
+			for requests := int64(1); requests <= 64; requests++ {
+				i, _ := slices.BinarySearch(c.captured, requests)
+				want := c.captured[i] * width
+				busyAndIdle := []latency.Pass{{DecodeSeqs: requests, DecodeNew: requests * width}, {Padded: requests * width}}
+
+				what := fmt.Sprintf("%s on %s, %d × %d", c.engine, c.gpu, requests, width)
+				expect.Equal(t, what, m.PaddedTokens(busyAndIdle), []int64{want, want})
+				expect.Equal(t, what+", drafter", m.drafter.PaddedTokens(busyAndIdle)[0], want)
+			}
+			expect.Equal(t, "a pass without drafts", m.PaddedTokens([]latency.Pass{*decodePass(5, 100)})[0], 8)
+		}
 	}
 }
