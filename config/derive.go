@@ -82,6 +82,9 @@ func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, re
 	}
 	facts := p.serverSync().facts(derived.role)
 	facts.InheritsEngine = p.isSGLangDecode() && !p.statesEngine()
+	cache := &p.Cluster.Cache // its bandwidth is derived later
+	hasTier := cache.L1Blocks > 0 || cache.L1GiB > 0 || cache.L1Ratio > 0 || cache.Store.On()
+	facts.HasHostCache = hasTier && derived.role != metrics.DecodePool
 	p.addAdapterFacts(&facts)
 
 	// The configuration keeps LoRA slots that the simulation leaves out.

@@ -30,10 +30,41 @@ func writtenValueOf[T any](c *Config, p *pool, commonKey string) (value T) {
 // overrides, so that a stored configuration keeps its meaning. Problems stay in the key tracker.
 func (c *Config) settleAcceptance() {
 	for _, p := range c.pools() {
+		c.shortenRates(p, tunable.AcceptanceRates)
+		c.shortenRates(p, fallbackRatesKey)
 		if text := writtenValueOf[*string](c, p, tunable.AcceptanceLength); text != nil {
 			c.keyTracker.Check(c.completeLength(p.keyOf(tunable.AcceptanceLength), text))
 			c.keyTracker.Check(c.chooseLengthOrRates(p))
 		}
+	}
+}
+
+const fallbackRatesKey = tunable.Drafts + ".fallback_acceptance"
+
+// shortenRates cuts a list of acceptance rates to the draft tokens of a study's point. A rate depends only on the drafts
+// before it, so the first rates hold for fewer drafts too. Outside a study, a list that is too long is a mistake.
+func (c *Config) shortenRates(p *pool, commonKey string) {
+	origin, _ := c.keyTracker.Written(p.keyOf(tunable.DraftTokens))
+	if origin.Kind != keys.Varied && origin.Kind != keys.Searched {
+		return
+	}
+
+	numDrafts := 0
+	for _, other := range c.pools() {
+		if other.keyOf(commonKey) == p.keyOf(commonKey) {
+			numDrafts = max(numDrafts, writtenValueOf[int](c, other, tunable.DraftTokens))
+		}
+	}
+	field, exists := keys.Lookup(c, p.keyOf(commonKey))
+	if !exists || numDrafts < 1 {
+		return
+	}
+
+	switch list := field.Addr().Interface().(type) {
+	case *engine.AcceptanceRates:
+		list.Rates = list.Rates[:min(len(list.Rates), numDrafts)]
+	case *[]float64:
+		*list = (*list)[:min(len(*list), numDrafts)]
 	}
 }
 
@@ -163,7 +194,7 @@ func (c *Config) draftFindings(pools []*pool) (findings metrics.Findings) {
 
 		key, rates := p.keyOf(tunable.AcceptanceRates), s.Acceptance.Rates
 		if rates == nil {
-			key, rates = p.keyOf(tunable.Drafts+".fallback_acceptance"), s.Fallback
+			key, rates = p.keyOf(fallbackRatesKey), s.Fallback
 		}
 		if rates != nil && len(rates) < s.NumTokens && c.hasUsersAcceptance(key) {
 			findings.Add("assumed_acceptance", "%s has %s for %s, so %s never accepted: %s.",

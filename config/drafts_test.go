@@ -3,6 +3,7 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -122,6 +123,22 @@ func TestDoubtfulAcceptanceIsRefusedOrNamed(t *testing.T) {
 				text += finding.Text
 			}
 			expect.Says(t, c, text, c.finding)
+		}
+	}
+}
+
+func TestAStudyMayTryFewerDraftsThanThereAreRates(t *testing.T) {
+	rates := []float64{0.8, 0.6, 0.5}
+	base := baseFrom(t, draftSources("qwen3.6-27b", "num_speculative_tokens=3 acceptance=[0.8,0.6,0.5]"))
+
+	for numDrafts := 1; numDrafts <= 4; numDrafts++ {
+		point, err := base.With(keys.Assign("a sweep", tunable.DraftTokens, strconv.Itoa(numDrafts)).As(keys.Varied))
+		expect.NoError(t, err)
+		stored := filepath.Join(t.TempDir(), "config.yaml")
+		expect.NoError(t, os.WriteFile(stored, point.YAML("."), 0o666))
+
+		for _, b := range []*Base{point, baseFrom(t, Sources{File: stored})} {
+			expect.Equal(t, numDrafts, lastPool(t, b).Engine.Speculative.Acceptance.Rates, rates[:min(numDrafts, 3)])
 		}
 	}
 }

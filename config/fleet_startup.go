@@ -16,6 +16,9 @@ func (s serverKeySync) startupFindings(pools []*pool) (findings metrics.Findings
 	for i, serverPool := range s.fleet.Pools {
 		command := serverPool.Command()
 		reasons := []string{command.Refusal()}
+		if pools[i].Engine.Speculative != nil && pools[i].Engine.Backend == command.Engine() {
+			reasons = append(reasons, command.DraftRefusal(pools[i].deployment().Checkpoint()))
+		}
 		instanceGPUs := int(pools[i].deployment().GPUs())
 
 		// Independent data-parallel ranks count as instances, so one command may start several.

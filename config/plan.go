@@ -56,6 +56,7 @@ func (c *Config) Plan() *run.Plan {
 			c.userServers.fleet.Pools[0].Command().HasOtherConnector()
 		if f := c.userServers.fleet; f != nil {
 			command := f.Pools[min(i, len(f.Pools)-1)].Command()
+			use.NamesDraftModel = command.NamesDraftModel()
 			use.NoFullGraphs = command.LacksFullGraphs()
 			use.NamesAllToAll = command.Value("moe-a2a-backend")+command.Value("all2all-backend") != ""
 			use.ShardsTokens = command.Value("moe-a2a-backend") == "megamoe" ||

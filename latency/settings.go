@@ -210,6 +210,8 @@ type Deployment struct {
 	DecodeContextParallel int `json:",omitempty"`
 	// Version is the server's version, such as 0.19.1, or "" for the version of Rules. Only the memory depends on it.
 	Version string `json:"-"`
+	// AttentionBackend is the one that the server's command names, or "". Only the memory depends on it.
+	AttentionBackend string `json:"-"`
 	// Unpadded means that no batch is padded to the size of a CUDA graph, which is the default of trtllm-serve.
 	Unpadded bool `json:",omitempty"`
 }

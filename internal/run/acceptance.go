@@ -27,6 +27,15 @@ func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 				pool.NumDrafts()-(length.MaxReliableDrafts()-length.Drafts))
 		}
 
+		// No acceptance that the user gives makes up for missing weights.
+		if pool.lacksMTP() {
+			if drafter := pool.OwnDrafter(); !pool.FailsToLoadMTP() {
+				findings.Add(code, "%s %s, so a real server may not start, or may accept no draft token: %s.",
+					pool.ModelName(), drafter.Lack(), drafter.Alternative())
+			}
+			continue
+		}
+
 		rates, measured := pool.AssumedAcceptance()
 		if rates == nil {
 			continue
@@ -61,7 +70,12 @@ func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 // speculative decoding.
 func (p *Pool) MayLackDrafts() bool {
 	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil &&
-		!checkpoint.DraftsWithMTP(p.Checkpoint(), p.Engine.Backend)
+		(p.lacksMTP() || !checkpoint.DraftsWithMTP(p.Checkpoint(), p.Engine.Backend))
+}
+
+// lacksMTP reports whether the pool drafts with MTP layers that its model's family has, but not its checkpoint.
+func (p *Pool) lacksMTP() bool {
+	return p.speculates() && p.Engine.Speculative.Method == checkpoint.MTP && p.OwnDrafter().LacksMTP()
 }
 
 // NumDrafts returns the pool's draft tokens, or 0 if it does not speculate.

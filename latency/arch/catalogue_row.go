@@ -63,6 +63,7 @@ func (r *catalogueRow) columns() []columnBinding {
 		{"checkpoint_bytes", &r.checkpointBytes},
 		{"per_layer_input", &r.perLayerInput},
 		{"ngram_params", &r.ngramParams}, {"ngram_bytes", &r.ngramBytes},
+		{"drafter", &r.drafter}, {"mtp_layers", &r.mtpLayers},
 	}
 }
 
@@ -83,6 +84,10 @@ func readRow(cells *table.Row) (*Model, error) {
 	row.source = cells.Text("source")
 	row.otherParams = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), row.vision.Params())
 	row.mlpMatrices = cmp.Or(row.mlpMatrices, 3)
+
+	if !slices.Contains([]string{"", "mtp", "dspark", "none"}, row.drafter) {
+		return nil, usererr.Invalid("the column drafter", row.drafter, "mtp, dspark, none or empty")
+	}
 
 	var err error
 	row.weights, err = ParseWeights(cells.Text("weights"))
@@ -160,6 +165,7 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 		r.checkpointBytes = int(m.CheckpointBytes)
 		r.perLayerInput = m.PerLayerInput
 		r.ngramParams, r.ngramBytes = int(m.NgramParams), int(m.NgramBytes)
+		r.drafter, r.mtpLayers = m.Drafter, m.MTPLayers
 		r.setAttention(l.Attention)
 		r.setFFN(l.FFN)
 

@@ -40,6 +40,10 @@ type Model struct {
 	// NgramParams counts the values of the n-gram tables, which a server may keep outside the GPUs. No other count
 	// includes them. NgramBytes is their size, or 0 if their format follows from that of the weights.
 	NgramParams, NgramBytes int64 `json:",omitempty"`
+	// Drafter is what the checkpoint's files hold for speculative decoding: mtp, dspark or none. MTPLayers is the number
+	// of layers that its config.json states. Both are zero if unknown, and neither changes a time or a size.
+	Drafter   string `json:"-"`
+	MTPLayers int    `json:"-"`
 }
 
 // Layer is a group of identical layers.

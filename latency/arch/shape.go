@@ -30,6 +30,8 @@ type modelShape struct {
 	weights                          Weights
 	otherParams                      int64
 	checkpointBytes                  int
+	drafter                          string
+	mtpLayers                        int
 	perLayerInput                    int
 	ngramParams, ngramBytes          int
 	maxPositions                     int
@@ -95,6 +97,8 @@ func (s *modelShape) buildModel() (*Model, error) {
 		PerLayerInput:   s.perLayerInput,
 		NgramParams:     int64(s.ngramParams),
 		NgramBytes:      int64(s.ngramBytes),
+		Drafter:         s.drafter,
+		MTPLayers:       s.mtpLayers,
 	}
 
 	for i := range s.numLayers {

@@ -43,6 +43,7 @@ func (s *modelShape) validate(layers []Layer) error {
 		s.vision.Family, strings.Join(visionFamilyNames(), " "))
 	errs.require(s.otherParams >= 0, "other parameters %d", s.otherParams)
 	errs.requireAtLeast(0, "width of the per-layer embeddings", s.perLayerInput)
+	errs.requireAtLeast(0, "number of MTP layers", s.mtpLayers)
 	errs.require(min(s.ngramParams, s.ngramBytes) >= 0, "size of the n-gram tables %d", min(s.ngramParams, s.ngramBytes))
 	if slices.Contains(s.layerKinds, windowedAttention) {
 		errs.requireAtLeast(1, "window", s.window)

@@ -3,9 +3,9 @@ package predict
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/models/overrides"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -110,9 +110,18 @@ type Choice struct {
 	RankGraphs int
 }
 
-// speculativeSeqs is SGLang's max_running_requests under speculative decoding, over all ranks
-// (arg_groups/speculative_hook.py).
-const speculativeSeqs = 48
+// modelDefaults returns the defaults that a deployment's engine changes for a model on a GPU.
+func modelDefaults(d latency.Deployment, m *arch.Model, gpu *hardware.GPU) overrides.Defaults {
+	return overrides.For(overrides.Server{
+		Backend:          d.Backend,
+		Version:          d.Version,
+		Rules:            d.Rules,
+		Model:            m,
+		GPU:              gpu,
+		AttentionBackend: d.AttentionBackend,
+		HasDrafts:        d.Draft.Tokens > 0,
+	})
+}
 
 // batchedExpertTokens is vLLM's default token budget with DeepEP's low-latency kernels
 // (DEFAULT_MAX_NUM_BATCHED_TOKENS_FOR_BATCHED_DP).
@@ -132,23 +141,21 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	choice.Drafter = deployment.Drafter(d.Draft)
 
 	// Adapt the tier's limits and the block size to this model and deployment.
-	choice.Speculative = defaults.backend == "sglang" && d.Draft.Tokens > 0 && explicit.MaxSeqs == 0
-	if choice.Speculative {
-		tier.maxSeqs = max(1, speculativeSeqs/deployment.Layout.DP)
+	ofModel := modelDefaults(d, deployment.Model, &gpu)
+	choice.Speculative = ofModel.DraftsLimitRunning && explicit.MaxSeqs == 0
+	if ofModel.MaxRunning > 0 {
+		tier.maxSeqs = max(1, ofModel.MaxRunning/deployment.Layout.DP)
 	}
 	if defaults.backend == "vllm" && deployment.Exchange == work.LowLatency {
 		tier.maxTokens = batchedExpertTokens
 	}
 
 	if defaults.backend == "sglang" {
-		blockSize = sglangPageSize(deployment.Model, &gpu)
+		blockSize = cmp.Or(ofModel.BlockSize, blockSize)
 	}
 	if defaults.backend == "vllm" {
 		tier.maxTokens = max(tier.maxTokens, explicit.MaxSeqs) // a pass must have a token for every sequence
-		kernelBlockSize := max(
-			attentionBlockSize(blockSize, deployment, &gpu),
-			sparseBlockSize(deployment.Model, gpu.Generation == "hopper"),
-		)
+		kernelBlockSize := max(attentionBlockSize(blockSize, deployment, &gpu), ofModel.BlockSize)
 		blockSize = capacity.HybridBlock(deployment, kernelBlockSize)
 		tier.maxSeqs = min(tier.maxSeqs, cmp.Or(explicit.MaxTokens, tier.maxTokens))
 	}
@@ -156,7 +163,7 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	choice.BlockSize = cmp.Or(explicit.BlockSize, blockSize)
 	choice.MaxTokens = cmp.Or(explicit.MaxTokens, tier.maxTokens)
 	choice.MaxSeqs = cmp.Or(explicit.MaxSeqs, tier.maxSeqs)
-	choice.Utilization = cmp.Or(explicit.Utilization, defaults.utilization)
+	choice.Utilization = cmp.Or(explicit.Utilization, ofModel.MemoryFraction, defaults.utilization)
 	if defaults.usesOldPreset(s) {
 		choice.Utilization = cmp.Or(explicit.Utilization, oldVLLMUtilization)
 	}
@@ -168,14 +175,16 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 		switch {
 		case explicit.OnlyPrefills: // it captures no decode graphs
 			graphSeqs = 0
-		case explicit.OnlyDecodes && (explicit.MaxSeqs > 0 || choice.Speculative):
+		case explicit.OnlyDecodes && (explicit.MaxSeqs > 0 || ofModel.MaxRunning > 0):
 			passTokens = choice.MaxSeqs * deployment.Layout.DP * (1 + d.Draft.Tokens)
 		case explicit.OnlyDecodes:
 			passTokens = graphSeqs
 		}
 
-		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, passTokens)*
-			visionMemoryFactor(deployment.Model)) / 1000
+		choice.Utilization = staticFraction(&gpu, deployment, graphSeqs, passTokens)
+		if !ofModel.NoImageReserve {
+			choice.Utilization = math.Round(1000*choice.Utilization*visionMemoryFactor(deployment.Model)) / 1000
+		}
 		if deployment.Layout.DP > 1 {
 			choice.RankGraphs = graphSeqs
 		}
@@ -228,13 +237,13 @@ func staticFraction(gpu *hardware.GPU, d *work.Deployment, graphSeqs, passTokens
 
 // cacheFormat returns the KV cache format: the explicit setting, or else the default of the engine
 // or checkpoint.
-func cacheFormat(name, backend string, d *work.Deployment, gpu *hardware.GPU) (precision.Format, error) {
+func cacheFormat(name string, prefersFP8 bool, d *work.Deployment, gpu *hardware.GPU) (precision.Format, error) {
 	f, blackwell := cmp.Or(d.Model.Cache, precision.BF16), gpu.Generation == "blackwell"
 	var err error
 	switch {
 	case name != "" && name != "auto":
 		f, err = precision.Find(name)
-	case prefersFP8(backend, d.Model, gpu):
+	case prefersFP8:
 		f = precision.FP8
 	}
 	if f == precision.FP8 {
@@ -252,21 +261,4 @@ func widenToFP32(d *work.Deployment) {
 	if d.Cache == precision.BF16 {
 		d.Cache = precision.FP32
 	}
-}
-
-// prefersFP8 reports whether an engine keeps a model's KV cache in fp8 unless it is told otherwise: vLLM's
-// GlmMoeDsaForCausalLM and Glm5NextModelConfig, and SGLang's _dsa_kv_cache_dtype_default and
-// _muse_spark_overrides. The attention sinks of Hy4 need bf16.
-func prefersFP8(backend string, m *arch.Model, gpu *hardware.GPU) bool {
-	sparse := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool {
-		return l.Attention.Index != nil && l.Attention.Latent != nil
-	})
-	switch backend {
-	case "vllm":
-		return sparse && gpu.Generation == "blackwell" && (m.Type == "glm_moe_dsa" || m.Type == "glm5_next")
-	case "sglang":
-		recent := strings.HasPrefix(gpu.Generation, "blackwell") || gpu.Generation == "cdna4"
-		return (sparse && recent && !strings.HasPrefix(m.Type, "hy_v4")) || m.Type == "muse_spark"
-	}
-	return false
 }

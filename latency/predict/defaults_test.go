@@ -129,7 +129,7 @@ func TestSomeEnginesKeepASparseCacheInFP8ByDefault(t *testing.T) {
 		{"sglang", "other", "blackwell", arch.Attention{Index: sparse.Index}, false},
 	} {
 		m := &arch.Model{Type: c.model, Layers: []arch.Layer{{Attention: c.attention}}}
-		got := prefersFP8(c.backend, m, &hardware.GPU{Generation: c.generation})
+		got := modelDefaults(latency.Deployment{Backend: c.backend}, m, &hardware.GPU{Generation: c.generation}).FP8Cache
 		expect.Same(t, []string{c.backend, c.model, c.generation}, got, c.want)
 	}
 }
@@ -268,4 +268,8 @@ func TestExpertsInTheHostAndTheirCopiesMustExist(t *testing.T) {
 			expect.Says(t, "about", d.Placement.About, "placement linear, 8 of each layer in host memory")
 		}
 	}
+}
+
+func sglangPageSize(m *arch.Model, gpu *hardware.GPU) int {
+	return max(1, modelDefaults(latency.Deployment{Backend: "sglang"}, m, gpu).BlockSize)
 }

@@ -62,7 +62,8 @@ func promptGraphTokens(s latency.Settings, d latency.Deployment, setup *roofline
 	switch {
 	case setup.Engine.Piecewise:
 		return s.PromptGraphTokens
-	case !breakable, allOff, d.Unchunked, !capturesLayout(setup), !capturesModel(setup):
+	case !breakable, allOff, d.Unchunked, !capturesLayout(setup),
+		modelDefaults(d, setup.Deployment.Model, &setup.GPU).NoPromptGraphs:
 		return nil
 	}
 
@@ -96,31 +97,6 @@ func capturesLayout(s *roofline.Setup) bool {
 	hasStates := anyLayer(w.Model, func(a *arch.Attention) bool { return a.Linear != nil })
 	decodesJoin := w.Exchange == work.Gather && s.Draft.Tokens == 0 && !hasStates
 	return w.Layout.DP <= 1 || decodesJoin
-}
-
-// capturedWithImages holds the type prefixes of the multimodal models whose prompts SGLang 1.0
-// captures (multimodal_breakable_cuda_graph_supported_model_archs), or whose images it turns off.
-var capturedWithImages = []string{
-	"bailing", "cohere2", "gemma3", "gemma4", "glm5_next", "inkling", "interns2",
-	"kimi", "llama4", "minimax_m3", "muse", "qwen3_5", "qwen3_vl", "qwen4",
-}
-
-// capturesModel reports whether SGLang 1.0 runs a model's prompts in CUDA graphs (arg_groups/cuda_graph_hook.py). Kimi
-// K2 uses the model class of DeepSeek-V3, whereas its successors have classes of their own.
-func capturesModel(s *roofline.Setup) bool {
-	m := s.Deployment.Model
-	deltaAttention := m.Type == "kimi_linear" || m.Type == "kimi_k31"
-	compressed := anyLayer(m, func(a *arch.Attention) bool { return a.Compression.Ratio > 0 })
-	deepSeekV3 := (m.Type == "deepseek_v3" || m.Type == "kimi_k2") &&
-		!strings.Contains(strings.ToLower(m.Name), "kimi-k2.")
-	if deltaAttention || compressed || (deepSeekV3 && s.GPU.Generation == "blackwell") {
-		return false
-	}
-
-	listed := slices.ContainsFunc(capturedWithImages, func(prefix string) bool {
-		return strings.HasPrefix(m.Type, prefix)
-	})
-	return m.Vision.Hidden == 0 || listed || m.Vision.Family == "kimi_k25"
 }
 
 func anyLayer(m *arch.Model, matches func(*arch.Attention) bool) bool {

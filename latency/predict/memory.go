@@ -30,8 +30,7 @@ func (l *Loader) Memory(
 		memory.Rule = capacity.Static
 	}
 
-	// SGLang 1.0 has no window pool for Gemma 3 under FlashAttention 3, its default on Hopper.
-	if deployment.Model.Type == "gemma3" && gpu.Generation == "hopper" {
+	if modelDefaults(d, deployment.Model, &gpu).NoWindowPool {
 		memory.Pools.WindowRatio = 0
 	}
 

@@ -143,6 +143,8 @@ func readConfig(path, family string) (*arch.Model, error) {
 	// Measure the folder's weight files only for config.json, since they need not belong to a config of another name.
 	if err == nil && filepath.Base(path) == "config.json" {
 		checkpoint.Measure(m, text, files)
+	} else {
+		checkpoint.ReadDrafter(m, text, nil)
 	}
 	return m, err
 }

@@ -41,36 +41,12 @@ func (sd *serverDefaults) usesOldPreset(s latency.Settings) bool {
 	return sd.backend == "vllm" && (s.Engine == "vllm-0.12" || s.Engine == "vllm-0.8")
 }
 
-// sglangPageSize returns SGLang's default page size (arg_groups/model_overrides, get_default_attn_backend and
-// _mla_backend_page_constraints). On Blackwell, TensorRT-LLM's kernels need pages; they take no heads that
-// are wider than 256.
-func sglangPageSize(m *arch.Model, gpu *hardware.GPU) int {
-	page := 1
-	if gpu.Generation == "blackwell" {
-		page = 64
-	}
-	for i := range m.Layers {
-		switch a := &m.Layers[i].Attention; {
-		case a.Compression.Ratio > 0:
-			return 256
-		case a.Index != nil && strings.HasPrefix(m.Type, "minimax_m3"):
-			return 128
-		case a.Index != nil && a.Latent != nil:
-			return 64 * max(1, a.Index.Pool)
-		case a.HeadDim > 256:
-			page = 1
-		}
-	}
-	return page
-}
-
 // visionMemoryFactor returns the factor on SGLang's default memory fraction that leaves room for images
-// (adjust_mem_fraction_for_vlm). SGLang does not find the encoder's layer count in Qwen's and GLM's configs, and turns
-// images off for Gemma 3 and Llama 4.
+// (adjust_mem_fraction_for_vlm). SGLang does not find the encoder's layer count in Qwen's and GLM's configs.
 func visionMemoryFactor(m *arch.Model) float64 {
 	const usualLayers, usualHidden = 24, 1024
 	v := m.Vision
-	if v.Hidden == 0 || m.Type == "gemma3" || m.Type == "llama4" {
+	if v.Hidden == 0 {
 		return 1
 	}
 
@@ -87,8 +63,6 @@ func attentionBlockSize(blockSize int, d *work.Deployment, gpu *hardware.GPU) in
 	mla := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil })
 	sparse := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Index != nil })
 	switch rocm := strings.HasPrefix(gpu.Generation, "cdna"); {
-	case rocm && d.Model.Type == "gpt_oss": // attention sinks need AITER's unified attention
-		return 64
 	case rocm && !mla: // ROCM_ATTN
 		return 16
 	case rocm:

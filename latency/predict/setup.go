@@ -60,10 +60,12 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 		return nil, err
 	}
 
-	// vLLM 0.36 ignores mamba_ssm_cache_dtype for this model (bailing_moe_v3.py).
-	if d.Backend == "vllm" && model.Type == "bailing_hybrid" {
+	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
+	ofModel := modelDefaults(d, model, &gpu)
+	if ofModel.IgnoresStateFormat {
 		s.StateCache = ""
 	}
+	s.AllExpertGPUs = s.AllExpertGPUs || ofModel.ExpertParallel
 
 	deployment := work.Deployment{Model: withServerFlags(model, s), Layout: parallelLayout(s, d), Weights: model.Weights}
 	if s.Weights != "" {
@@ -74,12 +76,11 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	}
 
 	// The engine and the GPU can change the number formats.
-	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
 	hasFP8Kernel := gpu.Generation == "blackwell" && model.MoE() && deployment.Weights[arch.Experts] == precision.MXFP4
 	if hasFP8Kernel && quantizesActivations(s, d, model) {
 		deployment.Weights[arch.Experts] = precision.MXFP4FP8
 	}
-	deployment.Cache, err = cacheFormat(s.KVCache, d.Backend, &deployment, &gpu)
+	deployment.Cache, err = cacheFormat(s.KVCache, ofModel.FP8Cache, &deployment, &gpu)
 	if err != nil {
 		return nil, settingError("kv_cache_dtype", s.KVCache, err)
 	}

@@ -1,28 +1,6 @@
 package predict
 
-import (
-	"strings"
-
-	"github.com/reprise-sim/reprise/latency/arch"
-)
-
-// sparseBlockSize returns the only block size that vLLM's kernels for a model's sparse attention
-// support (get_supported_kernel_block_sizes of DeepSeek V4 and MiniMax M3), or 0.
-func sparseBlockSize(m *arch.Model, hopper bool) int {
-	for i := range m.Layers {
-		switch a := &m.Layers[i].Attention; {
-		case m.Type == "deepseek_v41" && hopper:
-			return 64
-		case m.Type == "deepseek_v41":
-			return 128
-		case a.Compression.Ratio > 0:
-			return 256
-		case a.Index != nil && strings.HasPrefix(m.Type, "minimax_m3"):
-			return 128
-		}
-	}
-	return 0
-}
+import "github.com/reprise-sim/reprise/latency/arch"
 
 // fp8Bytes returns the mean size of an element in an fp8 cache. Sparse FlashMLA keeps the rotary
 // part in bf16 and adds scales (vLLM's fp8_ds_mla): 4 bytes for 128 elements, or 8 bytes for

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// mtpModelTypes lists the model types whose checkpoints all have layers for multi-token prediction, which vLLM
+// mtpModelTypes lists the model types whose checkpoints usually have layers for multi-token prediction, which vLLM
 // runs as drafts (MTPModelTypes in vllm/config/speculative.py).
 var mtpModelTypes = []string{
 	"bailing_hybrid", "deepseek_ref", "deepseek_v3", "deepseek_v32",
@@ -17,7 +17,8 @@ var mtpModelTypes = []string{
 	"qwen3_5", "qwen3_5_moe", "qwen3_next", "qwen4_exp", "step3p5", "step5",
 }
 
-// HasMTPLayers reports whether a model is known to have layers for multi-token prediction.
+// HasMTPLayers reports whether a model's family has layers for multi-token prediction. [DrafterOf] knows the
+// checkpoints that lack them.
 func HasMTPLayers(m *arch.Model) bool {
 	// Some Kimi checkpoints have DeepSeek's model type, but not its MTP layers.
 	borrowsType := strings.Contains(strings.ToLower(m.Name), "kimi")
@@ -35,8 +36,8 @@ func AssistantOf(m *arch.Model) string {
 	return "google/gemma-4-" + gemmaSizeByHidden[m.Hidden] + "-it-assistant"
 }
 
-// DraftsWithMTP reports whether an engine is known to run the method mtp for a model. vLLM runs Gemma 4's assistants
-// that way (hf_config_override in vllm/config/speculative.py).
+// DraftsWithMTP reports whether an engine is known to run the method mtp for a model's family. vLLM runs Gemma 4's
+// assistants that way (hf_config_override in vllm/config/speculative.py).
 func DraftsWithMTP(m *arch.Model, backend string) bool {
 	return HasMTPLayers(m) || (backend == "vllm" && AssistantOf(m) != "")
 }

@@ -19,13 +19,15 @@ import (
 
 // Measure sets m.CheckpointBytes to the size that the safetensors index states, or else to the size of the weight files
 // on disk. It ignores implausible sizes and float32 checkpoints. config is the text of config.json. The model is usable
-// without a size, so a bad index is only noted in m.Assumed.
+// without a size, so a bad index is only noted in m.Assumed. The same files say which drafter the checkpoint holds.
 func Measure(m *arch.Model, config []byte, files *hub.Files) {
 	if m.Weights == arch.Uniform(precision.BF16) && isFloat32(config) { // engines load it in 16 bits
 		return
 	}
 
 	index, err := files.Read(hub.IndexFile)
+	ReadDrafter(m, config, index)
+
 	indexBytes := gjson.GetBytes(index, "metadata.total_size").Int()
 	switch diskBytes := weightBytes(files.Dir); {
 	case isPossibleSize(m, indexBytes) && !isUnquantizedSize(m, indexBytes):

@@ -115,6 +115,7 @@ func Write(fleet Fleet) Script {
 			line.Spread()
 		}
 		line.Notes = append(line.Notes, w.toolNotes(i)...)
+		line.Notes = append(line.Notes, line.AdapterNotes()...)
 		w.poolCommands = append(w.poolCommands, line)
 
 		w.addMissing(line.Missing...)

@@ -111,3 +111,18 @@ func TestACheckpointOfTheUserMustBeReplacedByHand(t *testing.T) {
 		expect.Says(t, own, strings.Join(Write(f).Missing, ""), want)
 	}
 }
+
+func TestAScriptSaysThatItLoadsNoAdapters(t *testing.T) {
+	const slots = "engine.max_loras=2"
+	for name, c := range map[string]struct{ keys, command, wantFlag string }{
+		"a new command":      {keys: slots, wantFlag: "--lora-modules"},
+		"SGLang":             {keys: sglangKey + slots, wantFlag: "--lora-paths"},
+		"the user's command": {keys: slots, command: "vllm serve M --enable-lora", wantFlag: "--lora-modules"},
+		"listed adapters":    {keys: slots, command: "vllm serve M --enable-lora --lora-modules a=/a"},
+		"no slots":           {},
+	} {
+		text := string(Write(deployedAs(t, fleetOf(t, c.keys), c.command)).Text)
+
+		expect.Equal(t, name, strings.Contains(text, "loads no adapters, so add "+c.wantFlag), c.wantFlag != "")
+	}
+}

@@ -26,7 +26,7 @@ func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings m
 
 	stateDrafts(p, settings)
 
-	// With speculative decoding, SGLang's default batch limit falls to 48.
+	// With speculative decoding, SGLang lowers its default batch limit.
 	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {
 		set(tunable.MaxNumSeqs, p.Engine.MaxNumSeqs)
 	}
@@ -66,6 +66,9 @@ func stateDrafts(p *run.Pool, settings map[string]json.RawMessage) {
 	}
 
 	settings[tunable.DraftMethod] = json.RawMessage(strconv.Quote(s.Method))
+	if s.Method == checkpoint.DSpark && p.OwnDrafter().Method == checkpoint.DSpark {
+		settings[servercmd.DraftModelKey] = json.RawMessage(`""`)
+	}
 	if assistant := checkpoint.AssistantOf(p.Checkpoint()); assistant != "" && s.Method == "mtp" && p.Engine.Backend == "vllm" {
 		settings[servercmd.DraftModelKey] = json.RawMessage(strconv.Quote(assistant))
 	}

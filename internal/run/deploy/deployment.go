@@ -71,6 +71,8 @@ type Facts struct {
 
 	// InheritsEngine is set for a decode pool without settings of its own, whose chunk size is the prefill pool's.
 	InheritsEngine bool `json:"-"`
+	// HasHostCache is [Use.Host], for the defaults that depend on it.
+	HasHostCache bool `json:"-"`
 }
 
 // Use describes the KV transfers, cache tiers and launch options of a pool's servers. They restrict the settings with
@@ -86,6 +88,8 @@ type Use struct {
 	NoFullGraphs bool
 	// NamesAllToAll reports that the user's command chooses an all-to-all, which the settings may not know.
 	NamesAllToAll bool
+	// NamesDraftModel reports that the user's command loads its drafter from another checkpoint.
+	NamesDraftModel bool
 	// ShardsTokens reports that the user's command of SGLang has MegaMoE or sequence parallelism. These are timed like
 	// the one-sided all-to-all, but need no attention data parallelism.
 	ShardsTokens bool
@@ -200,6 +204,7 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 
 	server := Server(e)
 	server.Version = d.Facts.Version
+	server.AttentionBackend = d.Facts.AttentionBackend
 	memory, err := d.loader.Memory(d.Latency, server, settings)
 
 	// vLLM's profiling at start-up sees a DeepEP buffer that is larger than the default, and keeps the safety margin in

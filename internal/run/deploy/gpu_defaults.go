@@ -91,6 +91,7 @@ func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.S
 	explicit.OnlyDecodes = r.poolRole == metrics.DecodePool
 	r.placeNgramTables(&explicit)
 	server.Version = r.Facts.Version
+	server.AttentionBackend = r.Facts.AttentionBackend
 
 	chosen, err := r.loader.Choose(l, server, explicit)
 	if explicit.MaxTokens == 0 && chosen.MaxTokens > 0 {

@@ -34,15 +34,13 @@ func (d *Deployment) Vision() arch.Vision {
 	return d.Sharded.Model.Vision
 }
 
-// FeaturesStayOnGPU reports whether SGLang hands preprocessed images to its scheduler in GPU memory. Since 1.0 it
-// does so by default for Qwen3-VL on one node of large Hopper GPUs (_qwen3vl_hopper_serving_overrides).
+// FeaturesStayOnGPU reports whether SGLang hands preprocessed images to its scheduler in GPU memory.
 func (d *Deployment) FeaturesStayOnGPU() bool {
 	if transport := d.Latency.FeatureTransport; transport != "" || d.Sharded == nil || d.GPU == nil {
 		return d.Engine.Backend == "sglang" && strings.HasPrefix(transport, "cuda")
 	}
-	largeHopper := d.GPU.Generation == "hopper" && d.GPU.Memory >= 60<<30 && d.GPUs() <= int64(NodeGPUs(d.GPU))
-	current := strings.HasPrefix(d.Engine.Rules, "sglang") && !strings.HasPrefix(d.Engine.Rules, "sglang-0")
-	return current && largeHopper && strings.HasPrefix(d.Sharded.Model.Type, "qwen3_vl")
+	isOnOneNode := d.GPUs() <= int64(NodeGPUs(d.GPU))
+	return isOnOneNode && d.engineName() != "" && d.modelDefaults().FeaturesStayOnGPU
 }
 
 // ImageMs returns the host times for a megapixel: in the queue before the engine, and on the scheduler's thread.

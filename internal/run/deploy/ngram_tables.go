@@ -23,12 +23,12 @@ const (
 func HasPLETables(modelType string) bool { return modelType == "qwen4_exp" }
 
 // ngramPlacement returns where the server keeps the tables. By default, vLLM offloads them (EngramConfig.cpu_offload),
-// and SGLang offloads only PLE tables, on NVIDIA's GPUs (arg_groups/model_overrides/qwen4_exp.py, and EngramConfig).
+// and SGLang does so only for some models.
 func (d *Deployment) ngramPlacement() NgramPlacement {
 	switch {
 	case d.Facts.NgramTables != "":
 		return d.Facts.NgramTables
-	case d.Engine.Backend != "sglang", HasPLETables(d.Sharded.Model.Type) && IsNVIDIA(d.GPU):
+	case d.Engine.Backend != "sglang", d.modelDefaults().NgramsOnHost:
 		return NgramsOnHost
 	}
 	return NgramsOnGPUs

@@ -184,6 +184,7 @@ func (r *resolver) fitMemory() error {
 		r.memoryNote = "vLLM runs this model in float32 on GPUs without bfloat16"
 	}
 
+	r.applyModelDefaults()
 	if err := r.applyGPUDefaults(); err != nil {
 		return invalid.InSection("latency", err)
 	}

@@ -127,8 +127,8 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 
 	editsByOutcome{ // the groups of an expert and of an MLP
 		"0 0":     {{weights(precision.BF16, 256)}},
-		"32 128":  {{blocks}, {ints}, {weights(precision.INT4, 29568), withModelType("qwen2")}},
-		"128 128": {{blocks, underSGLang}, {blocks, trtllm, onGeneration("cdna3")}},
+		"32 128":  {{blocks}, {blocks, underSGLang}, {ints}, {weights(precision.INT4, 29568), withModelType("qwen2")}},
+		"128 128": {{blocks, trtllm, onGeneration("cdna3")}},
 		"0 128":   {{blocks, underSGLang, onGeneration("cdna3")}},
 		"32 32": {
 			{weights(precision.INT4, 288)},

@@ -16,23 +16,13 @@ import (
 func (d *Deployment) separatePools(e *engine.Settings) capacity.Pools {
 	sglang := &e.SGLang
 	pools := capacity.Pools{WindowRatio: sglang.WindowRatio, StateRatio: sglang.StateRatio}
-	keepsAllChunks := d.Sharded != nil && d.Sharded.Model.Type == "llama4" && predatesChunkPool(d.Facts.Version)
-	if sglang.NoWindowPool || keepsAllChunks {
+	if sglang.NoWindowPool || (d.Sharded != nil && d.modelDefaults().NoWindowPool) {
 		pools.WindowRatio = 0
 	}
 	if sglang.MaxStates != nil {
 		pools.States = max(1, *sglang.MaxStates/max(1, e.DPSize))
 	}
 	return pools
-}
-
-// predatesChunkPool reports whether a version of SGLang is older than 0.5.8, the first that gives Llama 4's chunked
-// layers a pool of their own by default (is_hybrid_swa_model). An unknown version counts as recent.
-func predatesChunkPool(version string) bool {
-	release := make([]int, 3)
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &release[0], &release[1], &release[2])
-	isUntagged := release[0] == 0 && release[1] == 0
-	return err == nil && !isUntagged && slices.Compare(release, []int{0, 5, 8}) < 0
 }
 
 // explainGraphs says why SGLang's default leaves little memory beside the CUDA graphs of many ranks.

@@ -69,17 +69,17 @@ func (d *Deployment) hasUnevenExperts(f *arch.FFN) bool {
 }
 
 // expertGroupSize returns the number that must divide the width of an expert's shard, or 0 if any width works. vLLM
-// splits fp8 blocks into smaller groups (refine_fp8_moe_block_shape), and both engines split int4 groups
-// (MoeWNA16Method.create_weights). SGLang pads a cut fp8 block on AMD's GPUs, and otherwise refuses it
-// (Fp8MoEMethod.create_weights).
+// and SGLang split int4 groups (MoeWNA16Method.create_weights).
 func (d *Deployment) expertGroupSize() int {
 	switch f := d.Sharded.Weights[arch.Experts]; {
-	case f == precision.INT4, f == precision.FP8Block && d.Engine.Backend == "vllm":
+	case f == precision.INT4:
 		return minGroupSize
-	case f == precision.FP8Block && !(d.Engine.Backend == "sglang" && d.onROCm()):
-		return usualGroupSize
+	case f != precision.FP8Block:
+		return 0
+	case d.Engine.Backend == "vllm" || d.Engine.Backend == "sglang":
+		return d.modelDefaults().FP8ExpertGroup
 	}
-	return 0
+	return usualGroupSize
 }
 
 // denseGroupSize is expertGroupSize for an MLP (vLLM's validate_fp8_block_shape, and create_weights of AWQ in both

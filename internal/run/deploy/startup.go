@@ -51,6 +51,7 @@ func (d *Deployment) Refusals() []Refusal {
 		d.checkShards(&refusals)
 		d.checkContext(&refusals)
 		d.checkCombinations(&refusals)
+		d.checkMTP(&refusals)
 	}
 	d.checkDividedContext(&refusals)
 	d.checkAdapterRank(&refusals)

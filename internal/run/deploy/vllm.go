@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/text/advice"
-	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/work"
 )
@@ -54,20 +53,12 @@ func (d *Deployment) autoFitsContext() bool {
 	return d.Engine.VLLM.AutoFit && d.Engine.MaxModelLen == nil && d.UnderVLLM()
 }
 
-// unsplittableItemTokens returns the largest image or video that vLLM cannot split over passes, because its tokens
-// attend to each other in both directions, or 0 (is_mm_prefix_lm, compute_mm_encoder_budget). For the
-// large Gemma 4 models it is a video of 32 frames.
+// unsplittableItemTokens returns the largest image or video that vLLM cannot split over passes, or 0.
 func (d *Deployment) unsplittableItemTokens() int {
-	if d.Sharded == nil || d.Sharded.Model.Vision.Hidden == 0 || !d.UnderVLLM() {
+	if d.Sharded == nil || !d.UnderVLLM() {
 		return 0
 	}
-	switch m := d.Sharded.Model; {
-	case m.Type == "gemma3":
-		return 256
-	case m.Type == "gemma4" && !anyAttention(m, func(a *arch.Attention) bool { return a.SharedKV }):
-		return 2496
-	}
-	return 0
+	return d.modelDefaults().MinTokenBudget
 }
 
 // checkVLLM applies vLLM's check_enough_kv_cache_memory and SchedulerConfig.verify_max_model_len.

@@ -234,6 +234,16 @@ func (b *commandBuilder) writeAdapters() {
 	}
 }
 
+// AdapterNotes says how to load adapters if the line has slots for them, but lists none.
+func (l *Line) AdapterNotes() []string {
+	if !l.hasFlag(enableLoRAFlag) || l.hasFlag(l.syntax.adapters.listFlag) {
+		return nil
+	}
+	return []string{fmt.Sprintf(
+		"The server's command enables LoRA but loads no adapters, so add --%s with a NAME=PATH for each, unless you load them at run time.",
+		l.syntax.adapters.listFlag)}
+}
+
 // adapterChanges returns the changes that the wanted slots imply for the flags without a key: room for all adapters in
 // host memory, or the removal of these flags if no slot is wanted. It deletes [AdapterCountKey] from want.
 func (c *Command) adapterChanges(want map[string]json.RawMessage) (changes []Change) {

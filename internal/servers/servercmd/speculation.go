@@ -12,6 +12,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/overrides"
+	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 // blockDrafts holds the usual number of draft tokens for the methods that draft a block at once. The engines read the
@@ -128,7 +130,8 @@ func translateDraftsSGLang(t *translator) {
 	}
 
 	const windowFlag = "speculative-num-draft-tokens" // it includes the token that is verified anyway
-	drafts := t.peekNumber("speculative-num-steps", 3)
+	ofModel := overrides.For(overrides.Server{Backend: "sglang", Model: t.model, HasDrafts: true})
+	drafts := t.peekNumber("speculative-num-steps", float64(ofModel.DraftSteps))
 	switch draft := t.take("speculative-draft-model-path"); {
 	case method == "ngram":
 		drafts = t.peekNumber(windowFlag, 12) - 1
@@ -149,8 +152,31 @@ func translateDraftsSGLang(t *translator) {
 	translateAcceptanceSGLang(t, int(drafts))
 
 	if t.remaining["max-running-requests"] == "" {
-		t.remaining["max-running-requests"] = "48" // SGLang's default with speculation
+		t.remaining["max-running-requests"] = strconv.Itoa(ofModel.MaxRunning)
 	}
+}
+
+// NamesDraftModel reports whether the command loads its drafter from another checkpoint than its model.
+func (c *Command) NamesDraftModel() bool {
+	draftModel := cmp.Or(c.Value("spec-model"), c.Value(specConfigPrefix+"model"), c.Value("speculative-draft-model-path"))
+	return draftModel != "" && draftModel != c.Value("model")
+}
+
+// DraftRefusal says why SGLang would reject the way in which the command asks for MTP, or returns "". m may be nil.
+// apply_deepseek_v4_defaults checks the flags before SGLang resolves the alias NEXTN, or fills in their defaults.
+func (c *Command) DraftRefusal(m *arch.Model) string {
+	if m == nil || c.isReported || (m.Type != "deepseek_v4" && m.Type != "deepseek_ref") {
+		return ""
+	}
+
+	const topKFlag = "speculative-eagle-topk"
+	algorithm := c.knownValue("speculative-algorithm")
+	hasAllFlags := c.Argument("").Words == nil && c.flagValues["config"] == ""
+	isChain := c.flagValues[topKFlag] == "1" || !c.hasKnownValue(topKFlag) || !hasAllFlags
+	if algorithm == "NEXTN" || algorithm == "EAGLE3" || (algorithm == "EAGLE" && !isChain) {
+		return "SGLang runs the MTP layer of DeepSeek V4 only as --speculative-algorithm EAGLE with --" + topKFlag + " 1"
+	}
+	return ""
 }
 
 // translateAcceptanceSGLang translates the variables by which SGLang forces a mean acceptance length.
@@ -166,7 +192,8 @@ func translateAcceptanceSGLang(t *translator, drafts int) {
 
 const draftModelPlaceholder = "DRAFT_MODEL"
 
-// DraftModelKey may stand among the settings of a command that is to be written. It names the draft model's checkpoint.
+// DraftModelKey may stand among the settings of a command that is to be written. It names the draft model's checkpoint,
+// or is empty if the model's own checkpoint holds the drafter.
 const DraftModelKey = speculationSection + ".model"
 
 // takeSpeculation takes the keys of speculative decoding. model is "" unless the method needs a separate draft
@@ -175,9 +202,10 @@ func (b *commandBuilder) takeSpeculation() (method, model string, tokens int) {
 	tokens = b.peekCount("engine.speculative.num_speculative_tokens")
 	b.take("engine.speculative.num_speculative_tokens")
 	method = b.take("engine.speculative.method")
+	_, isModelKnown := b.remaining[DraftModelKey]
 	model = b.take(DraftModelKey)
-	if method == "eagle" || method == "dflash" || method == "dspark" {
-		model = cmp.Or(model, draftModelPlaceholder)
+	if !isModelKnown && (method == "eagle" || method == "dflash" || method == "dspark") {
+		model = draftModelPlaceholder
 	}
 	return method, model, tokens
 }

@@ -49,7 +49,7 @@ type draftVariant struct {
 func ChooseDrafts(ctx context.Context, sp *space.Space, effort Effort) (DraftChoice, error) {
 	length, _ := sp.Scope().AcceptanceLength()
 	chooser := &draftChooser{sp, effort, length}
-	choice := DraftChoice{NumDrafts: length.Drafts}
+	choice := DraftChoice{NumDrafts: sp.Scope().NumDrafts()}
 	cheapest, bestShapes, err := chooser.findShapes(ctx)
 	if err != nil || cheapest == nil {
 		return choice, err
@@ -81,7 +81,7 @@ func ChooseDrafts(ctx context.Context, sp *space.Space, effort Effort) (DraftCho
 	// If the fleet takes the highest load that is tried, its gain is unknown.
 	isGainKnown := capacities[chosen] < loadAtStep(maxLoadSteps)
 	choice.GainsLittle = isGainKnown && capacities[chosen] < drafting.MinSureSpeedup*capacities[0]
-	choice.NumDrafts = cmp.Or(chosen, length.Drafts)
+	choice.NumDrafts = cmp.Or(chosen, choice.NumDrafts)
 	choice.GuessedGPUs = cheapest.NumGPUs()
 	return choice, nil
 }
@@ -97,7 +97,7 @@ func (c *draftChooser) searchOf(sp *space.Space) *Search {
 // searches splits and buckets only if no single pool passes.
 func (c *draftChooser) findShapes(ctx context.Context) (cheapest *Outcome, bestShapes []*space.Shape, err error) {
 	scope := c.space.Scope()
-	withMostDrafts, err := scope.WithDrafts(c.length.MaxReliableDrafts()).List(ctx, nil)
+	withMostDrafts, err := scope.WithDrafts(scope.MaxDrafts()).List(ctx, nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -149,7 +149,7 @@ func withNearestShapes(fleet *Outcome, searches []*Search) []*space.Shape {
 func (c *draftChooser) sizeVariants(
 	ctx context.Context, original *space.Shape, similar *Outcome, limit Limit,
 ) (variants []*draftVariant, cheapest *Outcome, err error) {
-	for numDrafts := c.length.MaxReliableDrafts(); numDrafts >= 0; numDrafts-- {
+	for numDrafts := c.space.Scope().MaxDrafts(); numDrafts >= 0; numDrafts-- {
 		sp, shape, err := c.space.WithDrafts(ctx, original, numDrafts)
 		if err != nil {
 			return nil, nil, err

@@ -1,8 +1,8 @@
 package space
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -27,6 +27,9 @@ func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
 	m, s := in.model.Model, in.config.Engine.Speculative
 	hasLength := s != nil && s.AcceptanceLength != nil
 	_, lengthHasDrafts := run.GivenLength(s)
+	drafter := checkpoint.DrafterOf(in.config.Latency.ModelName, m)
+	choosesMethod := s == nil || s.Method == ""
+
 	switch {
 	case s != nil && (!hasLength || (s.NumTokens > 0 && !in.isAdmitted)):
 		return nil, "the engine already uses speculative decoding"
@@ -34,7 +37,10 @@ func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
 		return nil, "the engine drafts with " + s.Method + ", whose numbers --also drafts=A,B tries"
 	case hasLength && !lengthHasDrafts && !in.isAdmitted:
 		return nil, "the acceptance length lacks its number of draft tokens"
-	case (s == nil || s.Method == "") && !checkpoint.DraftsWithMTP(m, in.config.Engine.Backend):
+	case choosesMethod && drafter.LacksMTP():
+		return nil, fmt.Sprintf("%s %s (%s, and --also drafts=3,5)",
+			checkpoint.Title(in.config.Latency.ModelName, m), drafter.Lack(), drafter.Alternative())
+	case choosesMethod && !checkpoint.DraftsWithMTP(m, in.config.Engine.Backend):
 		return nil, m.Name + " is not known to have MTP layers"
 	case in.numDrafts == 0:
 		return []keys.Assignment{Assign(tunable.DraftTokens, 0)}, ""
@@ -66,8 +72,34 @@ func (s *Scope) ChoosesDrafts() bool {
 
 // NumDrafts returns the number of draft tokens of the lever mtp.
 func (s *Scope) NumDrafts() int {
+	if s.chosenDrafts != nil {
+		return *s.chosenDrafts
+	}
+	if length, hasLength := s.AcceptanceLength(); hasLength {
+		return s.runnableDrafts(length.Drafts)
+	}
+	return usualDrafts
+}
+
+// MaxDrafts returns the largest number of draft tokens that the acceptance length covers and the checkpoint takes.
+func (s *Scope) MaxDrafts() int {
 	length, _ := s.AcceptanceLength()
-	return *cmp.Or(s.chosenDrafts, new(cmp.Or(length.Drafts, usualDrafts)))
+	return s.runnableDrafts(length.MaxReliableDrafts())
+}
+
+// runnableDrafts lowers a number of draft tokens until the engine runs it on the checkpoint's MTP layers.
+func (s *Scope) runnableDrafts(numDrafts int) int {
+	c := s.Fixed.Written()
+	model, err := s.Fixed.Loader().Model(c.Latency.ModelName)
+	if err != nil { // the search varies the model
+		return numDrafts
+	}
+
+	drafter := checkpoint.DrafterOf(c.Latency.ModelName, model)
+	for !drafter.TakesDrafts(numDrafts, c.Engine.Backend) {
+		numDrafts--
+	}
+	return numDrafts
 }
 
 // WithDrafts returns the scope in which the lever mtp has another number of draft tokens. 0 turns speculation off.
@@ -100,5 +132,11 @@ func (s *Scope) withTodaysDrafts(axis keys.Axis) keys.Axis {
 	}
 
 	axis.Values = slices.Clone(axis.Values)
-	return withTodaysValue(axis, label)
+	axis = withTodaysValue(axis, label)
+
+	// A method without a number is refused, so today's server needs its 0 written out.
+	if spec := s.Fixed.Written().Engine.Speculative; label == "0" && spec != nil && spec.Method != "" {
+		axis.Values[0].Set = []keys.Assignment{Assign(tunable.DraftTokens, 0)}
+	}
+	return axis
 }

@@ -1,0 +1,75 @@
+// Package overrides holds the defaults that vLLM and SGLang change for single architectures, in one table.
+//
+// [For] looks a server up. Its callers apply the result to the settings that the user has left open. The combinations
+// that an engine refuses are listed in package deploy.
+package overrides
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/hardware"
+)
+
+// Server holds what the engines' hooks look at. A row that needs an unknown field does not apply.
+type Server struct {
+	Backend string
+	// Version is the engine's, such as 0.5.12. Without it or older Rules, the engine is the newest.
+	Version, Rules string
+	Model          *arch.Model   // may be nil
+	GPU            *hardware.GPU // may be nil
+	// AttentionBackend is the one that the server's command names, or "".
+	AttentionBackend string
+	HasDrafts        bool
+	HasHostCache     bool
+}
+
+// Defaults holds what an engine changes for a server. A zero field changes nothing.
+type Defaults struct {
+	// The scheduler.
+	MaxRunning            int  // requests, over all data-parallel ranks
+	DraftsLimitRunning    bool // speculative decoding is the cause of MaxRunning
+	MinTokenBudget        int  // the largest image or video, if it cannot be split over passes
+	PrefillDecodeInterval int
+	NoOverlapWithCaching  bool // the prefix cache turns overlap scheduling off
+	DraftSteps            int  // of EAGLE and MTP
+
+	// The KV cache.
+	BlockSize          int // under vLLM, the smallest that the kernels take
+	FP8Cache           bool
+	IgnoresStateFormat bool // the flag for the format of recurrent states has no effect
+	NoPrefixCache      bool
+	EvictionPolicy     string
+	NoWindowPool       bool
+	WindowRatio        float64
+
+	// The memory and the layout.
+	MemoryFraction    float64
+	NoImageReserve    bool
+	FeaturesStayOnGPU bool // preprocessed images reach the scheduler in GPU memory, on a single node
+	NgramsOnHost      bool
+	ExpertParallel    bool // over all GPUs of a pipeline stage
+
+	// The kernels.
+	NoPromptGraphs bool
+	// FP8ExpertGroup must divide the width of a shard of an expert in fp8-block. With 0, no width is known to fail.
+	FP8ExpertGroup int
+}
+
+// For returns the defaults of a server.
+func For(s Server) (defaults Defaults) {
+	s.Model = cmp.Or(s.Model, unknownModel)
+	s.GPU = cmp.Or(s.GPU, unknownGPU)
+
+	for _, row := range rowsByBackend[s.Backend] {
+		if row.appliesTo(&s) {
+			row.apply(&defaults)
+		}
+	}
+	return defaults
+}
+
+var (
+	unknownModel = &arch.Model{}
+	unknownGPU   = &hardware.GPU{}
+)

@@ -1,0 +1,65 @@
+package deploy
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/models/overrides"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// modelDefaults returns the defaults that the engine changes for the deployment's model, which must be named.
+func (d *Deployment) modelDefaults() overrides.Defaults {
+	rules, _ := d.Engine.RuleSet()
+	return overrides.For(overrides.Server{
+		Backend:          d.Engine.Backend,
+		Version:          d.Facts.Version,
+		Rules:            rules.Name,
+		Model:            d.Sharded.Model,
+		GPU:              d.GPU,
+		AttentionBackend: d.Facts.AttentionBackend,
+		HasDrafts:        d.Engine.Speculative != nil,
+		HasHostCache:     d.Facts.HasHostCache,
+	})
+}
+
+// applyModelDefaults gives the model's defaults to the open settings of the scheduler, and notes them. Those that size
+// the memory come with [resolver.applyGPUDefaults].
+func (r *resolver) applyModelDefaults() {
+	if r.engineName() == "" {
+		return
+	}
+	e, usual := &r.Engine, engine.Defaults().SGLang
+	model := r.modelDefaults()
+
+	var items []string
+	if model.NoPrefixCache && e.EnablePrefixCaching && !r.isUserSet("engine.enable_prefix_caching") && !r.Facts.HasHostCache {
+		e.EnablePrefixCaching = false
+		items = append(items, "enable_prefix_caching false")
+	}
+
+	s := &e.SGLang
+	isSerial := model.NoOverlapWithCaching && e.EnablePrefixCaching
+	items = append(items,
+		applyIfOpen(r, "sglang.disable_overlap_schedule", &s.DisableOverlap, usual.DisableOverlap, isSerial),
+		applyIfOpen(r, "sglang.prefill_decode_interval", &s.PrefillDecodeInterval, usual.PrefillDecodeInterval, model.PrefillDecodeInterval),
+		applyIfOpen(r, "sglang.radix_eviction_policy", &s.EvictionPolicy, usual.EvictionPolicy, model.EvictionPolicy),
+		applyIfOpen(r, "sglang.swa_full_tokens_ratio", &s.WindowRatio, usual.WindowRatio, model.WindowRatio),
+	)
+
+	if list := human.Join(", ", items...); list != "" {
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s for %s: %s", r.engineName(), r.ModelName(), list))
+	}
+}
+
+// applyIfOpen gives a key of the section engine the model's default, if there is one and the user has left the key
+// open. It describes that change, or returns "".
+func applyIfOpen[T comparable](r *resolver, key string, value *T, usual, ofModel T) string {
+	var none T
+	if ofModel == none || *value != usual || r.isUserSet("engine."+key) {
+		return ""
+	}
+
+	*value = ofModel
+	return fmt.Sprint(key, " ", ofModel)
+}
