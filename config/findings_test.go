@@ -64,7 +64,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{long, on("h200-sxm", "qwen3-32b"), "beyond_context unmeasured", "2 of 2 requests (up to 100010 tokens) beyond the context of qwen3-32b, 40960 tokens"},
 		{long, on("h200-sxm", "qwen3-32b") + "engine.max_model_len=131072", "would_not_start beyond_context unmeasured", "if the server scales RoPE"},
 		{long, on("h200-sxm", "qwen3-32b") + "engine.max_model_len=131072 latency.max_position_embeddings=131072", "unmeasured", ""},
-		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8 engine.backend=sglang", "would_not_start", "1536 ÷ 8"},
+		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8 engine.backend=sglang engine.rules=sglang-0.5", "would_not_start", "1536 ÷ 8"},
 		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8 latency.expert_parallel_size=8", "", ""},
 		{chat, llama + "engine.num_gpu_blocks=512 engine.max_model_len=32768", "would_not_start", "32768 tokens, and has room for 32704"},
 		{chat, llama + "engine.num_gpu_blocks=513 engine.max_model_len=32768", "", ""},

@@ -16,13 +16,14 @@ func missingFieldFindings(plan *Plan, t trace.Trace, findings *metrics.Findings)
 	for i := range plan.Pools {
 		e := &plan.Pools[i].Engine
 		sglang := e.Backend == "sglang"
+		isModelsOrder := e.SGLang.EvictionPolicy == plan.Pools[i].ModelDefaults().EvictionPolicy
 		for _, policy := range []struct {
 			applies bool
 			key     string
 		}{
 			{e.Backend == "vllm" && e.VLLM.Policy == "priority", "engine.vllm.policy=priority"},
 			{sglang && e.SGLang.Priorities, "engine.sglang.enable_priority_scheduling"},
-			{sglang && e.SGLang.EvictionPolicy == "priority", "engine.sglang.radix_eviction_policy=priority"},
+			{sglang && e.SGLang.EvictionPolicy == "priority" && !isModelsOrder, "engine.sglang.radix_eviction_policy=priority"},
 			{sglang && e.SGLang.RetractionPolicy == "priority", "engine.sglang.retraction_policy=priority"},
 		} {
 			if policy.applies && !plan.programPrioritizes(&plan.Pools[i]) {

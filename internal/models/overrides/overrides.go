@@ -40,8 +40,10 @@ type Defaults struct {
 	IgnoresStateFormat bool // the flag for the format of recurrent states has no effect
 	NoPrefixCache      bool
 	EvictionPolicy     string
-	NoWindowPool       bool
 	WindowRatio        float64
+	// Both cache sliding windows like full attention. DisableHybridSWA sets the key for that, so that a stored run keeps
+	// its cache. NoWindowPool acts without the key, which the stored runs of its models lack: give it no further rows.
+	DisableHybridSWA, NoWindowPool bool
 
 	// The memory and the layout.
 	MemoryFraction    float64

@@ -92,10 +92,10 @@ var rowsByBackend = map[string][]row{
 		// The pools of the cache.
 		setBy("_unlimited_ocr_v2_overrides", noPrefixCache, typeIn("deepseek_v2"), nameIn("unlimited-ocr-2*")),
 		setBy("_inkling_overrides", windowRatio(0.1), typeIn("inkling*")),
-		setBy("_step3p_overrides", noWindowPool, typeIn("step3p5"), hasHostCache),
+		setBy("_step3p_overrides", disableHybridSWA, typeIn("step3p5"), hasHostCache),
 		setBy("_gemma2_gemma3_overrides", noWindowPool, typeIn("gemma3"), onHopper, keepsAttention("fa3")),
-		setBy("_hybrid_swa_memory_backend_disable", noWindowPool, hasUnlistedWindows, onROCm, keepsAttention("aiter")),
-		setBy("is_hybrid_swa_model", noWindowPool, hasUnlistedWindows, upTo(0, 5, 23)),
+		setBy("_hybrid_swa_memory_backend_disable", disableHybridSWA, hasUnlistedWindows, onROCm, keepsAttention("aiter")),
+		setBy("is_hybrid_swa_model", disableHybridSWA, hasUnlistedWindows, upTo(0, 5, 23)),
 		setBy("is_hybrid_swa_model", noWindowPool, typeIn("llama4"), upTo(0, 5, 7)),
 
 		// The memory and the layout. SGLang turns the images of Gemma 3 and Llama 4 off.
@@ -150,6 +150,7 @@ func maxRunningWithDrafts(n int) func(*Defaults) {
 	}
 }
 
+func disableHybridSWA(d *Defaults)     { d.DisableHybridSWA = true }
 func expertParallel(d *Defaults)       { d.ExpertParallel = true }
 func fp8Cache(d *Defaults)             { d.FP8Cache = true }
 func ignoreStateFormat(d *Defaults)    { d.IgnoresStateFormat = true }

@@ -121,7 +121,12 @@ func TestAScriptSaysThatItLoadsNoAdapters(t *testing.T) {
 		"listed adapters":    {keys: slots, command: "vllm serve M --enable-lora --lora-modules a=/a"},
 		"no slots":           {},
 	} {
-		text := string(Write(deployedAs(t, fleetOf(t, c.keys), c.command)).Text)
+		f := deployedAs(t, fleetOf(t, c.keys), c.command)
+		if c.keys != "" {
+			f.Pools[0].Settings[tunable.MaxLoRAs] = json.RawMessage("2")
+		}
+
+		text := string(Write(f).Text)
 
 		expect.Equal(t, name, strings.Contains(text, "loads no adapters, so add "+c.wantFlag), c.wantFlag != "")
 	}

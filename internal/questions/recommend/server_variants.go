@@ -142,13 +142,23 @@ func realChanges(fleet, best *search.Outcome) map[string]string {
 // usualSequences is the max_num_seqs that is tried for comparison if the user has set a lower one.
 const usualSequences = 256
 
-// checkSequenceCap warns if a cheaper fleet would do without the user's low max_num_seqs.
+// checkSequenceCap warns if a cheaper fleet would do without the user's low max_num_seqs, or without the engine's low
+// default for the model.
 func checkSequenceCap(
 	ctx context.Context, sel *search.Selection, best *search.Outcome,
 ) (findings metrics.Findings, err error) {
 	scope := sel.Space().Scope()
-	sequences := best.Point.Plan.Pools[0].Engine.MaxNumSeqs
-	if sequences >= usualSequences || !scope.Base.Mentions(tunable.MaxNumSeqs) || scope.IsOwnAxis(tunable.MaxNumSeqs) {
+	pool := &best.Point.Plan.Pools[0]
+	sequences := pool.Engine.MaxNumSeqs
+	isLow := sequences < usualSequences && scope.Base.Mentions(tunable.MaxNumSeqs)
+	limitName := "Your limit"
+	raisedSequences := usualSequences
+	if pool.HasModelsSequenceLimit() {
+		isLow = true
+		limitName = "The engine's default limit"
+		raisedSequences = max(usualSequences, 4*sequences)
+	}
+	if !isLow || scope.IsOwnAxis(tunable.MaxNumSeqs) {
 		return nil, nil
 	}
 
@@ -156,7 +166,7 @@ func checkSequenceCap(
 	variant := serverVariant{
 		selection:  sel,
 		search:     sel.Uses().Checks,
-		change:     setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }),
+		change:     setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return raisedSequences }),
 		sizeFactor: 1,
 		limit:      search.UpTo(scope.MaxGPUs).Below(best),
 		result:     &uncapped,
@@ -165,11 +175,11 @@ func checkSequenceCap(
 
 	if uncapped != nil {
 		findings.Add("sequence_cap",
-			"Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
-			human.Plural(sequences, "sequence"), usualSequences, human.Plural(int(uncapped.GPUs), "GPU"),
+			"%s of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
+			limitName, human.Plural(sequences, "sequence"), raisedSequences, human.Plural(int(uncapped.GPUs), "GPU"),
 			advice.On(tunable.MaxNumSeqs, "if you can raise it, add --also %s=%d,%d",
-				tunable.MaxNumSeqs, sequences, usualSequences).
-				To(usualSequences))
+				tunable.MaxNumSeqs, sequences, raisedSequences).
+				To(raisedSequences))
 	}
 	return findings, err
 }

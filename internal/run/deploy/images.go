@@ -40,7 +40,7 @@ func (d *Deployment) FeaturesStayOnGPU() bool {
 		return d.Engine.Backend == "sglang" && strings.HasPrefix(transport, "cuda")
 	}
 	isOnOneNode := d.GPUs() <= int64(NodeGPUs(d.GPU))
-	return isOnOneNode && d.engineName() != "" && d.modelDefaults().FeaturesStayOnGPU
+	return isOnOneNode && d.engineName() != "" && d.ModelDefaults().FeaturesStayOnGPU
 }
 
 // ImageMs returns the host times for a megapixel: in the queue before the engine, and on the scheduler's thread.

@@ -8,8 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// modelDefaults returns the defaults that the engine changes for the deployment's model, which must be named.
-func (d *Deployment) modelDefaults() overrides.Defaults {
+// ModelDefaults returns the defaults that the engine changes for the deployment's model. It is zero without one.
+func (d *Deployment) ModelDefaults() overrides.Defaults {
+	if d.Sharded == nil {
+		return overrides.Defaults{}
+	}
+
 	rules, _ := d.Engine.RuleSet()
 	return overrides.For(overrides.Server{
 		Backend:          d.Engine.Backend,
@@ -23,6 +27,15 @@ func (d *Deployment) modelDefaults() overrides.Defaults {
 	})
 }
 
+// HasModelsSequenceLimit reports whether engine.max_num_seqs is a default that the engine lowers for this model.
+func (d *Deployment) HasModelsSequenceLimit() bool {
+	if d.hasExplicitMaxSeqs || d.engineName() == "" {
+		return false
+	}
+	model := d.ModelDefaults()
+	return model.MaxRunning > 0 && !model.DraftsLimitRunning
+}
+
 // applyModelDefaults gives the model's defaults to the open settings of the scheduler, and notes them. Those that size
 // the memory come with [resolver.applyGPUDefaults].
 func (r *resolver) applyModelDefaults() {
@@ -30,7 +43,7 @@ func (r *resolver) applyModelDefaults() {
 		return
 	}
 	e, usual := &r.Engine, engine.Defaults().SGLang
-	model := r.modelDefaults()
+	model := r.ModelDefaults()
 
 	var items []string
 	if model.NoPrefixCache && e.EnablePrefixCaching && !r.isUserSet("engine.enable_prefix_caching") && !r.Facts.HasHostCache {
@@ -45,6 +58,7 @@ func (r *resolver) applyModelDefaults() {
 		applyIfOpen(r, "sglang.prefill_decode_interval", &s.PrefillDecodeInterval, usual.PrefillDecodeInterval, model.PrefillDecodeInterval),
 		applyIfOpen(r, "sglang.radix_eviction_policy", &s.EvictionPolicy, usual.EvictionPolicy, model.EvictionPolicy),
 		applyIfOpen(r, "sglang.swa_full_tokens_ratio", &s.WindowRatio, usual.WindowRatio, model.WindowRatio),
+		applyIfOpen(r, "sglang.disable_hybrid_swa_memory", &s.NoWindowPool, usual.NoWindowPool, model.DisableHybridSWA),
 	)
 
 	if list := human.Join(", ", items...); list != "" {

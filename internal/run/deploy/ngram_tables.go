@@ -28,7 +28,7 @@ func (d *Deployment) ngramPlacement() NgramPlacement {
 	switch {
 	case d.Facts.NgramTables != "":
 		return d.Facts.NgramTables
-	case d.Engine.Backend != "sglang", d.modelDefaults().NgramsOnHost:
+	case d.Engine.Backend != "sglang", d.ModelDefaults().NgramsOnHost:
 		return NgramsOnHost
 	}
 	return NgramsOnGPUs

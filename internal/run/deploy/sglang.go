@@ -16,7 +16,7 @@ import (
 func (d *Deployment) separatePools(e *engine.Settings) capacity.Pools {
 	sglang := &e.SGLang
 	pools := capacity.Pools{WindowRatio: sglang.WindowRatio, StateRatio: sglang.StateRatio}
-	if sglang.NoWindowPool || (d.Sharded != nil && d.modelDefaults().NoWindowPool) {
+	if sglang.NoWindowPool {
 		pools.WindowRatio = 0
 	}
 	if sglang.MaxStates != nil {

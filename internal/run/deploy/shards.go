@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
@@ -77,7 +78,10 @@ func (d *Deployment) expertGroupSize() int {
 	case f != precision.FP8Block:
 		return 0
 	case d.Engine.Backend == "vllm" || d.Engine.Backend == "sglang":
-		return d.modelDefaults().FP8ExpertGroup
+		// A preset such as vllm-0.12 names a version too.
+		dated := *d
+		dated.Facts.Version = cmp.Or(d.Facts.Version, strings.TrimPrefix(d.Latency.Engine, d.Engine.Backend+"-"))
+		return dated.ModelDefaults().FP8ExpertGroup
 	}
 	return usualGroupSize
 }

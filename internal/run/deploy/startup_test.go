@@ -80,7 +80,7 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 		{"vllm h100 qwen3-8b 2", func(s *serverSpec) { s.latency.AllExpertGPUs = true }, deploy.BadShard},
 
 		{"vllm h100 qwen3-235b-a22b-fp8 8", short, starts},
-		{"sglang h100 qwen3-235b-a22b-fp8 8", short, deploy.BadShard},
+		{"sglang h100 qwen3-235b-a22b-fp8 8", short, starts},
 		{"sglang mi300x qwen3-235b-a22b-fp8 8", short, starts},
 		{"vllm h100 qwen2.5-14b-awq 8", short, deploy.BadShard},
 		{"vllm h100 qwen2.5-72b-awq 4", short, starts},

@@ -55,10 +55,10 @@ func (d *Deployment) autoFitsContext() bool {
 
 // unsplittableItemTokens returns the largest image or video that vLLM cannot split over passes, or 0.
 func (d *Deployment) unsplittableItemTokens() int {
-	if d.Sharded == nil || !d.UnderVLLM() {
+	if !d.UnderVLLM() {
 		return 0
 	}
-	return d.modelDefaults().MinTokenBudget
+	return d.ModelDefaults().MinTokenBudget
 }
 
 // checkVLLM applies vLLM's check_enough_kv_cache_memory and SchedulerConfig.verify_max_model_len.

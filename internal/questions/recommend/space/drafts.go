@@ -134,8 +134,8 @@ func (s *Scope) withTodaysDrafts(axis keys.Axis) keys.Axis {
 	axis.Values = slices.Clone(axis.Values)
 	axis = withTodaysValue(axis, label)
 
-	// A method without a number is refused, so today's server needs its 0 written out.
-	if spec := s.Fixed.Written().Engine.Speculative; label == "0" && spec != nil && spec.Method != "" {
+	// A method or rates without a number are refused, so today's server needs its 0 written out.
+	if spec := s.Fixed.Written().Engine.Speculative; label == "0" && spec != nil && spec.AcceptanceLength == nil {
 		axis.Values[0].Set = []keys.Assignment{Assign(tunable.DraftTokens, 0)}
 	}
 	return axis
