@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -136,7 +135,7 @@ func (c *Config) dropPlanner(reason string) {
 // fixed size, unless the user has asked for the Planner too.
 func (c *Config) dropAutoscalers(introduction, reason string, remedy advice.Advice) {
 	scalingKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool {
-		return keys.Within(key, "cluster.scaling")
+		return strings.Contains(key, ".scaling.")
 	})
 	for _, key := range scalingKeys {
 		c.keyTracker.Forget(key)

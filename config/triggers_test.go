@@ -85,6 +85,20 @@ func TestAnAutoscalerThatMayExceedTheUsersGPUsLeavesTheFleetFixed(t *testing.T) 
 	}
 }
 
+func TestTheAutoscalerOfADecodePoolAlsoYieldsToTheUsersGPUs(t *testing.T) {
+	serverAs := func(role string) string {
+		return strings.Replace(chatServer, "8B]", `8B, --kv-transfer-config, '{"kv_connector":"NixlConnector","kv_role":"`+role+`"}']`, 1)
+	}
+	prefill := strings.Replace(serverAs("kv_producer"), "name: chat", "name: prefill", 1)
+	path := writeScratchFile(t, "pair.yaml", prefill+"---\n"+serverAs("kv_consumer")+kedaManifest(runningSum, ""))
+
+	b, err := LoadBase(Sources{Deployments: []string{path}, Traceless: true, GPUs: 4})
+	p, cautions := readingOf(t, b, err, metrics.Caution)
+
+	expect.Equal(t, "policy", p.Plan().Pools[1].Scaling.Policy, fleet.None)
+	expect.Says(t, "cautions", cautions, "may take 5 GPUs*cluster.decode.scaling.max")
+}
+
 // applyNamedEdit does to a manifest what a caution says.
 func applyNamedEdit(t *testing.T, manifest, caution string) string {
 	for _, edit := range []struct{ advice, field, replacement string }{
@@ -137,7 +151,7 @@ func TestTheEditThatACautionNamesMendsTheMistake(t *testing.T) {
 		"maximum":          {"max(vllm:num_requests_running)", "AverageValue", 4, 1},
 		"sum for each pod": {runningSum + " / count(kube_pod_info)", "AverageValue", 4, 1},
 		"quantile": {
-			"histogram_quantile(0.9, sum by (le) (rate(vllm:e2e_request_latency_seconds_bucket[2m])))", "AverageValue", 100, 1,
+			"histogram_quantile(0.9, sum by (le) (rate(vllm:inter_token_latency_seconds_bucket[2m])))", "AverageValue", 0.7, 1,
 		},
 		"bare gauge":       {"vllm:num_requests_running", "AverageValue", 4, 1},
 		"bare under Value": {"vllm:num_requests_running or vector(0)", "Value", 4, 1},
