@@ -127,6 +127,7 @@ func allWorkloads() []workload {
 		depthWorkloads(),
 		scaleWorkloads(chat),
 		populationWorkloads(),
+		triggerWorkloads(),
 		longOutputWorkloads())
 }
 

@@ -52,6 +52,12 @@ go -C "$here/../.." run ./bench/pods -pods 8 -example "$PWD/metrics.json"
 reprise explain metrics.json --gpu h100-sxm --model qwen3-14b --html page.html >/dev/null
 screenshot speed 1180,940 "file://$PWD/page.html"
 
+follow "$here/../scaling.md"
+reprise report day --html page.html
+hidden='header, footer, section:not(#time), #time > :is(h2, p), #time figure:not([id^=plot-autoscaler])'
+sed "s|</head>|<style>$hidden { display: none }</style>&|" page.html >triggers.html
+screenshot triggers 1180,860 "file://$PWD/triggers.html"
+
 follow "$here/../recommend.md"
 photograph report 505 best
 

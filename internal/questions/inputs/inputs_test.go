@@ -34,6 +34,7 @@ var kindsOfExamples = map[string]Kind{
 	"tokenizer/tokenizer_config.json": Tokenizer,
 	"deployments/compose.yaml":        Compose,
 	"deployments/kubernetes.yaml":     Manifest,
+	"deployments/keda.yaml":           Manifest,
 	"pools/space.yaml":                SearchSpace,
 	"shards/space.yaml":               SearchSpace,
 	"buckets/space.yaml":              SearchSpace,
