@@ -338,7 +338,8 @@ func (t *Tally) finishMeasurement(s *Summary) Measurement {
 	endedAsPlanned := inWindow.profile != nil
 	if inWindow.window != nil {
 		inWindow.Windowed, inWindow.StartMs = true, min(inWindow.window.startMs, t.elapsedMs)
-		endedAsPlanned = endedAsPlanned || inWindow.window.endMs() <= t.elapsedMs
+		hasPlannedLimit := inWindow.window.timing.LatestEndMs > 0 // the fleet may be idle when that comes
+		endedAsPlanned = endedAsPlanned || hasPlannedLimit || inWindow.window.endMs() <= t.elapsedMs
 	}
 
 	inWindow.EndMs = inWindow.windowEndMs(s.DurationMs)

@@ -96,6 +96,11 @@ func (f *correctionFlags) withoutFileKeys(cmd *cobra.Command, base *config.Base,
 			base = base.Without(leaf.Path)
 		}
 	}
+
+	// A warm-up that has lost its length would be refused.
+	if warmUp := base.Written().Metrics.WarmUp; warmUp != nil && warmUp.Tasks == nil && warmUp.Seconds == nil {
+		base = base.Without("metrics.warm_up")
+	}
 	return base
 }
 

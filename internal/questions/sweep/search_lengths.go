@@ -58,18 +58,17 @@ func (tb *TrialBuilder) withSearchLengths(b *config.Base) *config.Base {
 // so an open loop is measured until then.
 func WithLiveSearchLengths(axis string, b *config.Base, t trace.Trace) *config.Base {
 	cfg := b.Written()
-	stated := statedLengths(cfg)
+	if !limitLeavesWorkUndone(cfg) || isEndless(cfg) {
+		return withWarmUpFor(axis, b, t)
+	}
 
-	switch {
-	case !limitLeavesWorkUndone(cfg) || isEndless(cfg):
-	case !work.IsOpenLoop(cfg.Arrival):
-		b = withLength(b, durationKey, durationWithinLimitS(cfg))
-	case stated.WindowS == nil:
+	b = withLength(b, durationKey, durationWithinLimitS(cfg))
+	if work.IsOpenLoop(cfg.Arrival) && cfg.Metrics.Seconds == nil {
 		need := schedule.ColdStart
 		if cfg.Arrival.FromS == nil {
 			need.WarmUpS = 0
 		}
-		if fitted, err := schedule.Fit(need, stated); err == nil && fitted.EndedBy == schedule.MaxTime {
+		if fitted, err := schedule.Fit(need, statedLengths(cfg)); err == nil && fitted.EndedBy == schedule.MaxTime {
 			b = withLength(b, "metrics.window_s", fitted.WindowS)
 		}
 	}

@@ -65,7 +65,7 @@ func TestASearchStatesTheLengthsOfItsTrials(t *testing.T) {
 		"users":                   {keys: "arrival.users=5" + tenMinutes, want: "limit 600"},
 		"an SLO for tasks":        {keys: "arrival.users=5 sla.slowdown=2" + tenMinutes, want: "duration 600"},
 
-		"a live rate":  {keys: "arrival.rate=2" + tenMinutes, isLive: true, want: "window 600, limit 600"},
+		"a live rate":  {keys: "arrival.rate=2" + tenMinutes, isLive: true, want: "window 600, duration 600, limit 600"},
 		"live clients": {keys: clients + "40" + tenMinutes, isLive: true, want: "warm-up 150, duration 600, limit 600"},
 	} {
 		base, err := config.LoadBase(config.Sources{Set: strings.Fields(c.keys)})

@@ -173,9 +173,10 @@ func (p *Prepared) Timing() schedule.Timing {
 		timing.MeasuredRampMs = p.rampMs
 	}
 
-	// A snapshot follows the rules of another program, such as those of AgentX.
 	isEndless := p.fitted.EndS > 0 || p.Arrival.Profile != nil
-	if isEndless && p.Arrival.SnapshotSeed == nil && !spec.HasEarlierSchedule {
+	isTrialWithinLimit := spec.DurationFlag == schedule.MaxTime && spec.hasDuration()
+	followsOtherRules := p.Arrival.SnapshotSeed != nil || spec.HasEarlierSchedule // a snapshot has those of its benchmark
+	if (isEndless || isTrialWithinLimit) && !followsOtherRules {
 		timing.LatestEndMs = optional.Or(spec.Limits.MaxSimTimeMs, 0)
 	}
 	return timing
