@@ -92,8 +92,11 @@ func SuitsLoad(a workload.Settings) bool {
 // Rule says how often a trace is played at any load. The zero value plays it once.
 type Rule struct {
 	taskS      float64 // see [Pace.SlowestTaskS]
-	maxS       float64 // for which the user lets a run last
+	maxS       float64 // at which the run is cut off, with the requests that are open
 	maxRepeats int
+
+	// The user's limits on the arrivals.
+	allowedS, allowedRepeats float64
 }
 
 // NewRule returns the rule for a trace, whether or not the settings have arrival.repeat.
@@ -102,18 +105,18 @@ func NewRule(t trace.Trace, s Settings) (Rule, error) {
 		return Rule{}, nil
 	}
 
-	rule := Rule{maxS: optional.Or(s.Limits.MaxSimTimeMs, math.Inf(1)) / 1000}
+	rule := Rule{maxS: optional.Or(s.Limits.MaxSimTimeMs, math.Inf(1)) / 1000, allowedS: math.Inf(1)}
 	if profile := s.Arrival.Profile; profile != nil {
-		rule.maxS = min(rule.maxS, optional.Or(profile.DurationS, math.Inf(1)))
+		rule.allowedS = optional.Or(profile.DurationS, math.Inf(1))
 	}
 
-	maxCalls := min(maxRepeatedCalls, optional.Or(s.Limits.Requests, math.MaxInt))
 	callsPerRepeat := float64(t.Report().Calls) * max(1, optional.Or(s.Arrival.Scale, 1))
-	rule.maxRepeats = int(float64(maxCalls) / max(1, callsPerRepeat))
+	rule.allowedRepeats = float64(optional.Or(s.Limits.Requests, math.MaxInt)) / max(1, callsPerRepeat)
+	rule.maxRepeats = int(maxRepeatedCalls / max(1, callsPerRepeat))
 	if t.Header().Depth == trace.Tokens {
 		rule.maxRepeats = min(rule.maxRepeats, int(maxRepeatedIDs/max(1, t.Report().InputTokens)))
 	}
-	if rule.maxRepeats < 2 {
+	if rule.maxRepeats < 2 || rule.allowedRepeats < 2 {
 		return Rule{}, nil
 	}
 
@@ -142,5 +145,7 @@ func (r Rule) Count(t trace.Trace, arrival workload.Settings) int {
 	if count*spanS < minTaskLengths*r.taskS {
 		return 1
 	}
-	return int(count)
+
+	// A short run still gets all the repeats that fit, since real tasks may be far faster than taskS.
+	return max(1, int(min(count, r.allowedS/spanS, r.allowedRepeats)))
 }
