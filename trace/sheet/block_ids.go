@@ -3,6 +3,7 @@ package sheet
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -50,17 +51,31 @@ func (f *logFormat) settleBlockSize(file *fileLayout, head []byte) error {
 	return nil
 }
 
-// parseBlockIDs reads a list such as [7, 8], ["a1f", "9c0"] or 7|8. An id that is no whole number is hashed.
-func parseBlockIDs(cell string) (ids []uint64) {
-	isSeparator := func(r rune) bool { return strings.ContainsRune("[]()\"',;| \t\r\n", r) }
+// pythonTypes matches what Python prints around the items of a list, as in [np.int64(7)] or array([7], dtype=uint64).
+var pythonTypes = regexp.MustCompile(`[\w.]+\(|dtype=[^)]*`)
+
+// parseBlockIDs reads a list such as [7, 8], ["a1f", "9c0"], {7,8} or 7|8. An id that is no whole number is hashed. It
+// fails on a null, on NumPy's abbreviation "...", and on items with a structure, such as raw bytes or objects.
+func parseBlockIDs(cell string) (ids []uint64, isValid bool) {
+	if strings.Contains(cell, "(") {
+		cell = pythonTypes.ReplaceAllString(cell, "")
+	}
+
+	const quotes = `"'`
+	isSeparator := func(r rune) bool { return strings.ContainsRune("[](){},;| \t\r\n", r) }
 	for word := range strings.FieldsFuncSeq(cell, isSeparator) {
+		word = strings.Trim(word, quotes)
+		if isMissing(word) || word == "..." || strings.ContainsAny(word, quotes) {
+			return nil, false
+		}
+
 		id, err := strconv.ParseUint(word, 10, 64)
 		if err != nil {
 			id = token.Identity(word)
 		}
 		ids = append(ids, id)
 	}
-	return ids
+	return ids, true
 }
 
 // readBlockIDs reads a row's ids. They must cover the prompt's full blocks, and may go on to the end of the output, as
@@ -74,8 +89,15 @@ func (r *rowReader) readBlockIDs(file *fileLayout, row *logRow) error {
 		}
 	}
 
-	row.blockIDs = parseBlockIDs(file.cellFor(colBlockIDs, r.cells))
-	numIDs := len(row.blockIDs)
+	cell := file.cellFor(colBlockIDs, r.cells)
+	ids, isValid := parseBlockIDs(cell)
+	if !isValid {
+		return row.place.Fault(file.meaningColumnName(colBlockIDs), quoteCell(cell),
+			"a complete list of numbers or hexadecimal hashes, such as [7, 8]")
+	}
+
+	row.blockIDs = ids
+	numIDs := len(ids)
 	minIDs := int(row.inputTokens) / size
 	maxIDs := (int(row.inputTokens) + int(row.outputTokens) + size - 1) / size
 	if numIDs == 0 || row.lacksCounts || (minIDs <= numIDs && numIDs <= maxIDs) {

@@ -16,8 +16,11 @@ var withBlockIDs = Options{Columns: Columns{BlockIDs: "total_hashes"}}
 func TestPromptsShareTheBlocksWhoseIDsAreEqual(t *testing.T) {
 	const header = "ts_s,isl,osl,block_size,total_hashes\n"
 	for name, c := range map[string]struct{ header, row, separator string }{
-		"a list in a cell":  {header: header, row: `%d,%d,64,32,"[%s]"`, separator: ", "},
-		"ids of the output": {header: header, row: `%d,%d,64,32,%s|7|7`, separator: "|"},
+		"a list in a cell":   {header: header, row: `%d,%d,64,32,"[%s]"`, separator: ", "},
+		"ids of the output":  {header: header, row: `%d,%d,64,32,%s|7|7`, separator: "|"},
+		"NumPy's numbers":    {header: header, row: `%d,%d,64,32,"[np.int64(%s)]"`, separator: "), np.int64("},
+		"NumPy's array":      {header: header, row: `%d,%d,64,32,"array([%s], dtype=uint64)"`, separator: ", "},
+		"PostgreSQL's array": {header: header, row: `%d,%d,64,32,"{%s}"`, separator: ","},
 		"hashes in JSON": {
 			row:       `{"timestamp_start_unix_ms":%d,"input_tokens":%d,"output_tokens":64,"block_size":32,"total_hashes":["f%s"]}`,
 			separator: `","f`,
@@ -58,6 +61,10 @@ func TestBlockIDsAreUsedRefusedOrNamed(t *testing.T) {
 		{o: Options{Columns: Columns{BlockIDs: NoColumn}}, text: row + "1|2", says: "lengths only", not: "--column"},
 		{o: withBlockIDs, text: row + "1|2", says: "--block-size"},
 		{o: unshared, text: row + "1|2", says: "already say"},
+		{o: sized, text: row + `"[1, null]"`, says: "a complete list"},
+		{o: sized, text: row + "[1 2 ... 8 9]", says: "a complete list"},
+		{o: sized, text: row + `"[b'1', b'2']"`, says: "a complete list"},
+		{o: sized, text: row + `"[{'id': 1}, {'id': 2}]"`, says: "a complete list"},
 		{o: sized, text: row + "1", says: "2 to 5 ids"},
 		{o: sized, text: row + "1|2", says: "from logged block ids", not: "!"},
 		{o: sized, text: row + "1|2|3|4|5", says: "from logged block ids"},
