@@ -90,6 +90,7 @@ func (p *Point) ConfigFile(file *config.Base, dir string) []byte {
 // knows from that command or from its traffic, and returns comments on what no key holds.
 func (p *Point) withServerKeys(file *config.Base) (_ *config.Base, comments string) {
 	file = withScheduling(file, p)
+	file, comments = withModelDefaults(file, p)
 
 	if !p.behavesAsKeysOf(file) {
 		comments += launch.Comment("No key holds the server's limit on images, its default priority, its padding of batches, where it keeps n-gram tables, or that its adapters add no time: to simulate them, give --server-command or the earlier run again.")
@@ -145,6 +146,37 @@ func withScheduling(file *config.Base, point *Point) *config.Base {
 		}
 	}
 	return file
+}
+
+// withModelDefaults states the defaults for a model that follow from the server's version or attention backend, for
+// which a file has no keys. It returns a comment if even then the file describes another server.
+func withModelDefaults(file *config.Base, point *Point) (_ *config.Base, comment string) {
+	for i, ofKeys := range poolsOfKeys(file, nil) {
+		pool := &point.Plan.Pools[i]
+		actual, assumed := pool.ModelDefaults(), ofKeys.ModelDefaults()
+		stated := pool.Stated()
+
+		stateIf := func(differs bool, key string, value any) {
+			if differs {
+				file, _ = file.With(newAssignment(tunable.PoolKey(point.Sections[i], key), value)) // a valid assignment
+			}
+		}
+		stateIf(actual.BlockSize != assumed.BlockSize, tunable.BlockSize, stated.BlockSize)
+		stateIf(actual.DisableHybridSWA != assumed.DisableHybridSWA,
+			"engine.sglang.disable_hybrid_swa_memory", stated.SGLang.NoWindowPool)
+		stateIf(actual.EvictionPolicy != assumed.EvictionPolicy,
+			"engine.sglang.radix_eviction_policy", stated.SGLang.EvictionPolicy)
+		stateIf(actual.PrefillDecodeInterval != assumed.PrefillDecodeInterval,
+			"engine.sglang.prefill_decode_interval", stated.SGLang.PrefillDecodeInterval)
+		stateIf(pool.FeaturesStayOnGPU() && !ofKeys.FeaturesStayOnGPU(), "latency.mm_feature_transport", "cuda_ipc")
+
+		losesDraftModel := pool.NumDrafts() > 0 && ofKeys.MayLackDrafts() && !pool.MayLackDrafts()
+		losesWindowPool := assumed.NoWindowPool && !actual.NoWindowPool
+		if losesDraftModel || losesWindowPool {
+			comment = launch.Comment("No key holds the server's separate draft model, or the sliding-window pool of its attention backend: to simulate them, give --server-command again.")
+		}
+	}
+	return file, comment
 }
 
 // cacheSettings returns the assignments that a configuration file needs to reproduce the KV cache sizes of a point, or
