@@ -217,6 +217,9 @@ func (b *Base) OpenTrace() (trace.Trace, error) {
 
 	before := c.Trace
 	t, err := c.openTrace()
+	if err == nil {
+		c.dropLongSearchWarmUp(t)
+	}
 	for _, key := range keys.Diff(before, c.Trace) {
 		c.keyTracker.Mark("trace."+key, keys.Origin{})
 	}

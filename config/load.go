@@ -115,7 +115,9 @@ func readSources(sources Sources) (*Config, error) {
 		return nil, cfg.addFootprintIfOtherEngine(err, &sources)
 	}
 	cfg.assignRoles()
+	cfg.hasSearchWarmUp = cfg.isWarmUpOfSearch()
 	cfg.applyArguments(&sources)
+	cfg.yieldSearchWarmUp()
 	cfg.fitSearchWindowToDuration()
 	cfg.flagSync().applyDependentInputs()
 	if sources.LikeServer != nil && cfg.keyTracker.Err() == nil {

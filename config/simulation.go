@@ -163,6 +163,10 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		s.trace = cfg.checkRebuiltTraffic(s.trace)
 	}
 
+	if err == nil && cfg.hasSearchWarmUp {
+		cfg.renewSearchWarmUp(s.trace)
+		plan.Window = cfg.Metrics
+	}
 	if err == nil {
 		plan.Arrival.FromS, err = new(plan.Work(s.trace)).LocateStart()
 	}

@@ -193,10 +193,11 @@ func (c *Config) keepEarlierRules() {
 
 // keepsEarlierSchedule reports whether a run of version 0.14.0 or earlier is repeated with its own load and lengths.
 func (s *storedRun) keepsEarlierSchedule(tracker *keys.Reading) bool {
-	changesSchedule := func(key string) bool {
-		return keys.Within(key, "arrival") || keys.Within(key, "limits") || keys.Within(key, "metrics")
-	}
 	return s != nil && !s.hasRevisedSchedule && !slices.ContainsFunc(tracker.Overrides(), changesSchedule)
+}
+
+func changesSchedule(key string) bool {
+	return keys.Within(key, "arrival") || keys.Within(key, "limits") || keys.Within(key, "metrics")
 }
 
 func (s *storedRun) origin() keys.Origin {

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
@@ -29,6 +30,7 @@ type Answer struct {
 
 	bestTrial    *study.Trial // the best fleet's run, a frontier's first complete run, or nil
 	bestPoint    *sweep.Point
+	askedBase    *config.Base // that of the [Study]
 	launchScript []byte
 
 	holdsAtUsualUtilization bool // see [launch.Fleet]
@@ -126,6 +128,7 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 	if answer.Best != nil {
 		answer.bestTrial = best.Trial
 		answer.bestPoint = best.Point
+		answer.askedBase = s.askedBase
 		answer.MaxLoad = maxLoad
 		answer.Findings.Join(s.draftFindings(sp, best)...)
 		answer.Search.NotSearched = append(answer.Search.NotSearched, cacheLimitingKeys(sp.Scope(), best)...)

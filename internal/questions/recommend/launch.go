@@ -38,6 +38,9 @@ func (a *Answer) fileOfBest(fileOf func(*sweep.Point, *config.Base, string) []by
 
 	// This assignment is always valid.
 	base, _ := withoutOverridden(a.bestPoint).With(space.Assign(sweep.Attain, a.Target.Attain))
+	if a.askedBase != nil {
+		base = sweep.WithLimitForFile(base, a.askedBase, a.bestTrial, 1)
+	}
 	file := fileOf(a.bestPoint, base, dir)
 	if file == nil {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
@@ -51,6 +52,7 @@ type Study struct {
 	space        *space.Space       // nil without a target
 	frontier     *frontierSearch    // nil unless it was asked for
 	draftChoice  search.DraftChoice // zero unless the search has chosen the number of draft tokens
+	askedBase    *config.Base       // with Maximize, the settings before the search has replaced a time limit
 	// These are for [Study.SoFar].
 	selection     *search.Selection
 	lastAnnounced *search.Outcome
@@ -88,6 +90,7 @@ func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) 
 		s.Base = sweep.WithClientsWarmUp(s.Base, trialBuilder.Trace(s.Base))
 	} else { // each load gets its own warm-up
 		trialBuilder.DurationFlag = sweep.DurationFlagOf(s.Base)
+		s.askedBase = s.Base
 		s.Base = sweep.WithLimitAsDuration(s.Base)
 	}
 	if err := trialBuilder.RepeatShortTrace(s.Base); err != nil {

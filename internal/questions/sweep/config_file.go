@@ -40,17 +40,27 @@ func (tb *TrialBuilder) FilesOf(base *config.Base, row *study.Row, dir string) (
 		return files, err
 	}
 
-	fileOf := func(repetition Repetition, comment string) ([]byte, error) {
-		point, err := repetition.Point(tb, varied)
+	stored, _ := tb.repetitionsByDigest.Load(row.Digest)
+	repetition, _ := stored.(Repetition)
+	numCopies := 1
+	if row.Longer {
+		numCopies = repetition.Copies
+	}
+
+	fileOf := func(traffic Repetition, comment string) ([]byte, error) {
+		point, err := traffic.Point(tb, varied)
 		if err != nil {
 			return nil, err
 		}
-		return append([]byte(comment), point.ConfigFile(point.Base, dir)...), nil
+
+		file := point.Base
+		if tb.searchedAxis != "" && traffic.Copies == 0 {
+			file = WithLimitForFile(file, varied, row.Trial, numCopies)
+		}
+		return append([]byte(comment), point.ConfigFile(file, dir)...), nil
 	}
 
 	// Keys can lengthen an endless load, but cannot repeat a log.
-	stored, _ := tb.repetitionsByDigest.Load(row.Digest)
-	repetition, _ := stored.(Repetition)
 	comment := ""
 	switch {
 	case row.Longer && repetition.endless:

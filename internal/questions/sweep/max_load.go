@@ -189,6 +189,7 @@ func (tb *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gr
 	}
 
 	sweep := summarizeSearch(g.Names(), rows, tb.Target)
+	sweep.HasStatedLength = statedLengths(base.Written()).HasEnd()
 	if tb.SlowerFactor > 0 {
 		tb.addSlower(sweep, slower)
 	}

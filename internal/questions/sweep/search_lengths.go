@@ -1,11 +1,12 @@
 package sweep
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/schedule"
@@ -21,15 +22,16 @@ const (
 	timeLimitKey = "limits.max_sim_time_ms"
 )
 
-func statedLengths(cfg *config.Config) schedule.Stated {
-	spec := work.Spec{Arrival: cfg.Arrival, Limits: cfg.Limits, Window: cfg.Metrics}
-	return spec.StatedLengths()
+// lengthsOf returns as much of a configuration's work as decides its lengths.
+func lengthsOf(cfg *config.Config) *work.Spec {
+	spec := &work.Spec{Arrival: cfg.Arrival, Limits: cfg.Limits, Window: cfg.Metrics, SLA: cfg.SLA}
+	if cfg.Trace.Input != nil {
+		spec.Generated = new(frommeans.Traffic)
+	}
+	return spec
 }
 
-// hasOwnSchedule reports whether the load is a batch job, or follows the rules of another program.
-func hasOwnSchedule(cfg *config.Config) bool {
-	return frommeans.IsJob(&cfg.Arrival) || cfg.Arrival.Scenario != "" || cfg.Arrival.SnapshotSeed != nil
-}
+func statedLengths(cfg *config.Config) schedule.Stated { return lengthsOf(cfg).StatedLengths() }
 
 // withLength sets a key of a run's length to a number.
 func withLength(b *config.Base, key string, value float64) *config.Base {
@@ -55,33 +57,30 @@ func (tb *TrialBuilder) withSearchLengths(b *config.Base) *config.Base {
 }
 
 // WithLiveSearchLengths returns the configuration of one load of a search on real servers. These keep their time limit,
-// so an open loop is measured until then.
+// which never makes them repeat a trace.
 func WithLiveSearchLengths(axis string, b *config.Base, t trace.Trace) *config.Base {
 	cfg := b.Written()
-	if !limitLeavesWorkUndone(cfg) || isEndless(cfg) {
-		return withWarmUpFor(axis, b, t)
-	}
-
-	b = withLength(b, durationKey, durationWithinLimitS(cfg))
-	if work.IsOpenLoop(cfg.Arrival) && cfg.Metrics.Seconds == nil {
-		need := schedule.ColdStart
-		if cfg.Arrival.FromS == nil {
-			need.WarmUpS = 0
-		}
-		if fitted, err := schedule.Fit(need, statedLengths(cfg)); err == nil && fitted.EndedBy == schedule.MaxTime {
-			b = withLength(b, "metrics.window_s", fitted.WindowS)
-		}
+	if limitLeavesWorkUndone(cfg) && !isEndless(cfg) && !clientsPlayOnce(cfg) {
+		b = withLength(b, durationKey, durationWithinLimitS(cfg))
 	}
 	return withWarmUpFor(axis, b, t)
 }
 
+// clientsPlayOnce reports whether the load is a closed loop on a trace, which a duration would repeat.
+func clientsPlayOnce(cfg *config.Config) bool {
+	return !isEndless(cfg) && !work.IsOpenLoop(cfg.Arrival) && cfg.Arrival.Profile == nil
+}
+
 // WithLimitAsDuration replaces a time limit with a duration, if the work that it leaves undone would count as misses. A
-// lighter load leaves more of a trace unsent, so a search for the highest load would go down without end.
+// lighter load leaves more of a trace unsent, so a search for the highest load would go down without end. Clients keep
+// a limit that is only a safeguard, since a duration would make them repeat their trace for all that time.
 func WithLimitAsDuration(b *config.Base) *config.Base {
-	if !limitLeavesWorkUndone(b.Written()) {
+	cfg := b.Written()
+	keepsSafeguard := clientsPlayOnce(cfg) && !lengthsOf(cfg).HasTightTimeLimit() && !cfg.SLA.BoundsTasks()
+	if !limitLeavesWorkUndone(cfg) || keepsSafeguard {
 		return b
 	}
-	return withLength(b.Without(timeLimitKey), durationKey, durationWithinLimitS(b.Written()))
+	return withLength(b.Without(timeLimitKey), durationKey, durationWithinLimitS(cfg))
 }
 
 // isEndless reports whether the load never runs out of tasks, and so ends at a time limit as planned.
@@ -91,7 +90,7 @@ func isEndless(cfg *config.Config) bool { return cfg.Trace.Input != nil || cfg.A
 func limitLeavesWorkUndone(cfg *config.Config) bool {
 	stated := statedLengths(cfg)
 	leavesWindow := optional.Or(stated.MaxTimeS, 0) > optional.Or(stated.WarmUpS, 0)
-	return leavesWindow && !hasOwnSchedule(cfg) && (!isEndless(cfg) || cfg.SLA.BoundsTasks())
+	return leavesWindow && !lengthsOf(cfg).HasOwnSchedule() && (!isEndless(cfg) || cfg.SLA.BoundsTasks())
 }
 
 // durationWithinLimitS returns the duration that stands for a time limit. Most loads go on for all of a duration, so a
@@ -111,53 +110,56 @@ func durationWithinLimitS(cfg *config.Config) float64 {
 
 // withWarmUpFor is [WithClientsWarmUp] for a sweep. A trace that plays once at a listed concurrency is measured whole.
 func withWarmUpFor(searchedAxis string, b *config.Base, t trace.Trace) *config.Base {
-	if searchedAxis != Concurrency && !isTimed(b.Written()) {
+	if searchedAxis != Concurrency && !lengthsOf(b.Written()).HasTimedClients() {
 		return b
 	}
 	return WithClientsWarmUp(b, t)
 }
 
-// isTimed reports whether a flag says for how long the clients of a closed loop send requests.
-func isTimed(cfg *config.Config) bool {
-	stated := statedLengths(cfg)
-	return stated.DurationS != nil || (stated.MaxTimeS != nil && isEndless(cfg))
-}
-
-// WithClientsWarmUp gives the clients of a concurrency a warm-up that leaves out their first burst, unless they have one
-// or the question is about a fixed amount of work. t is the opened trace.
+// WithClientsWarmUp states the warm-up of [work.Spec.ClientsWarmUp], unless the user has set one. t is the opened trace.
 func WithClientsWarmUp(b *config.Base, t trace.Trace) *config.Base {
 	cfg := b.Written()
-	arrival := cfg.Arrival
-	arrival.ImplyMode()
-
-	hasDeadline := cfg.SLA != nil && cfg.SLA.MakespanMs != nil
-	measuresAll := hasOwnSchedule(cfg) || hasDeadline || cfg.Limits.Requests != nil || !cfg.Output.Tasks.Is(true)
-	if !frommeans.HasClients(&arrival) || measuresAll || cfg.Metrics.WarmUp != nil {
+	if cfg.Metrics.WarmUp != nil || !cfg.Output.Tasks.Is(true) {
 		return b
 	}
 
-	if isTimed(cfg) {
-		fitted, _ := schedule.Fit(schedule.ColdStart, statedLengths(cfg)) // a default warm-up always fits
-		return withLength(b, "metrics.warm_up.seconds", fitted.WarmUpS)
-	}
-	if isEndless(cfg) || t == nil { // generated traffic has its own default
+	switch warmUp := lengthsOf(cfg).ClientsWarmUp(t); {
+	case warmUp == nil:
 		return b
+	case warmUp.Tasks != nil:
+		return withLength(b, "metrics.warm_up.tasks", float64(*warmUp.Tasks))
+	default:
+		return withLength(b, "metrics.warm_up.seconds", *warmUp.Seconds)
 	}
-
-	clients := float64(optional.Or(cmp.Or(arrival.Concurrency, arrival.MaxInFlight), 0)) * optional.Or(arrival.Scale, 1)
-	if tasks := warmUpTasks(math.Ceil(clients), float64(t.Report().Tasks)); tasks > 0 {
-		return withLength(b, "metrics.warm_up.tasks", tasks)
-	}
-	return b
 }
 
-// warmUpTasks returns the warm-up of a trace that plays once. It counts tasks, because the length of such a run depends
-// on the fleet. It covers the first task of each client, and within a quarter of the trace also the second, which may
-// have queued behind the first. It is 0 if no task would start after it. For example, a trace of 800 tasks gives 40
-// clients a warm-up of 80 tasks, 150 clients one of 200, 300 clients one of 300, and 400 clients none.
-func warmUpTasks(clients, traceTasks float64) float64 {
-	if clients < 2 || traceTasks <= 2*clients {
-		return 0
+// WithLimitForFile prepares the configuration of a search's best trial for a single run. asked has the user's settings.
+// A time limit that was only a safeguard stays as the user gave it. One that has ended the trial needs a duration, so
+// that unsent requests are no misses. The trial has played its traffic numCopies times.
+//
+// A run that a limit ends has its last completion a little earlier, so a limit of 600 s counts as a safeguard only if
+// the trial took under 540 s.
+func WithLimitForFile(file, asked *config.Base, best *study.Trial, numCopies int) *config.Base {
+	const maxUsedFraction = 0.9
+	cfg, given := file.Written(), statedLengths(asked.Written())
+	if given.MaxTimeS == nil || best.Load == nil {
+		return file
 	}
-	return max(clients, min(2*clients, math.Floor(schedule.MaxWarmUpFraction*traceTasks)))
+
+	limitS := *given.MaxTimeS
+	elapsedS := best.Figure(summarykey.DurationMs) / 1000 / float64(max(1, numCopies))
+	wasSafeguard := best.Load.Part == nil && elapsedS < maxUsedFraction*limitS
+	hasLimit := cfg.Limits.MaxSimTimeMs != nil
+
+	switch {
+	case hasLimit && limitLeavesWorkUndone(cfg) && !wasSafeguard:
+		return withLength(file, durationKey, *statedLengths(cfg).MaxTimeS)
+	case hasLimit:
+		return file
+	case optional.Or(given.DurationS, limitS) < limitS:
+		return withLength(file, timeLimitKey, 1000*limitS)
+	case wasSafeguard && (isEndless(cfg) || work.IsOpenLoop(cfg.Arrival)) && asked.Written().Arrival.Profile == nil:
+		return withLength(file.Without("arrival.profile"), timeLimitKey, 1000*limitS)
+	}
+	return file
 }

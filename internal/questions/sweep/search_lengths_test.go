@@ -58,15 +58,15 @@ func TestASearchStatesTheLengthsOfItsTrials(t *testing.T) {
 
 		"timed generated clients": {keys: clients + "40" + means + tenMinutes, want: "warm-up 150, limit 600"},
 		"clients under a limit":   {keys: clients + "40" + tenMinutes, want: "warm-up 150, duration 600"},
-		"a safeguard of a day":    {keys: clients + "40 limits.max_sim_time_ms=86400000", want: "warm-up 300, duration 7200"},
+		"a safeguard of a day":    {keys: clients + "40 limits.max_sim_time_ms=86400000", want: "80 tasks, limit 86400"},
 		"a rate under a limit":    {keys: "arrival.rate=2" + tenMinutes, want: "duration 600"},
 		"a shorter duration":      {keys: "arrival.rate=2 arrival.profile.duration_s=60" + tenMinutes, want: "duration 60"},
 		"a batch job":             {keys: clients + "40 arrival.process=burst" + tenMinutes, want: "limit 600"},
 		"users":                   {keys: "arrival.users=5" + tenMinutes, want: "limit 600"},
 		"an SLO for tasks":        {keys: "arrival.users=5 sla.slowdown=2" + tenMinutes, want: "duration 600"},
 
-		"a live rate":  {keys: "arrival.rate=2" + tenMinutes, isLive: true, want: "window 600, duration 600, limit 600"},
-		"live clients": {keys: clients + "40" + tenMinutes, isLive: true, want: "warm-up 150, duration 600, limit 600"},
+		"a live rate":  {keys: "arrival.rate=2" + tenMinutes, isLive: true, want: "duration 600, limit 600"},
+		"live clients": {keys: clients + "40" + tenMinutes, isLive: true, want: "80 tasks, limit 600"},
 	} {
 		base, err := config.LoadBase(config.Sources{Set: strings.Fields(c.keys)})
 		expect.NoError(t, err)

@@ -83,8 +83,9 @@ func (p *Prepared) DurationFindings() (findings metrics.Findings) {
 }
 
 // DescribeGenerated describes the load of generated traffic in s, and says why the run fell short of that load, if it
-// did. Call it after [workload.Driver.Describe].
+// did. For a trace, it only drops the warnings about a planned end. Call it after [workload.Driver.Describe].
 func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary, interrupted bool) {
+	p.dropFindingsOfTimeLimit(s)
 	if p.Generated == nil {
 		return
 	}

@@ -174,9 +174,8 @@ func (p *Prepared) Timing() schedule.Timing {
 	}
 
 	isEndless := p.fitted.EndS > 0 || p.Arrival.Profile != nil
-	isTrialWithinLimit := spec.DurationFlag == schedule.MaxTime && spec.hasDuration()
 	followsOtherRules := p.Arrival.SnapshotSeed != nil || spec.HasEarlierSchedule // a snapshot has those of its benchmark
-	if (isEndless || isTrialWithinLimit) && !followsOtherRules {
+	if (isEndless || spec.isTrialWithinLimit()) && !followsOtherRules {
 		timing.LatestEndMs = optional.Or(spec.Limits.MaxSimTimeMs, 0)
 	}
 	return timing

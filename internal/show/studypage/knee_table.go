@@ -33,6 +33,8 @@ func searchEffort(s *study.Sweep, records []study.Record) string {
 		return text
 	case describeLogParts(s) != "":
 		return text + "; the answer is for that part of the log"
+	case measuresPartOfLog(s):
+		return text + "; they measured only a part of the log"
 	}
 	return text + "; confirmed by a longer run"
 }

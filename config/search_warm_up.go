@@ -1,0 +1,81 @@
+package config
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/run/work"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// A search writes the default warm-up of its clients into its answer, so that the file repeats its figures. That
+// warm-up suits only the search's load, lengths and trace, and is chosen anew for others.
+
+const warmUpKey = "metrics.warm_up"
+
+// lengths returns as much of the work as decides its lengths. c need not be resolved.
+func (c *Config) lengths() *work.Spec {
+	spec := &work.Spec{Arrival: c.Arrival, Limits: c.Limits, Window: c.Metrics, SLA: c.SLA}
+	if c.Trace.Input != nil {
+		spec.Generated = new(frommeans.Traffic)
+	}
+	return spec
+}
+
+// isWarmUpOfSearch reports whether the file is the answer of a search, with a warm-up that a search chooses for its load.
+// For example, 40 clients get 40 to 80 tasks, or 150 s of a duration of ten minutes.
+func (c *Config) isWarmUpOfSearch() bool {
+	warmUp, spec := c.Metrics.WarmUp, c.lengths()
+	if !c.isFromSearch || c.storedRun != nil || warmUp == nil || spec.NumClients() == 0 {
+		return false
+	}
+	if warmUp.Tasks != nil {
+		return spec.NumClients() <= *warmUp.Tasks && *warmUp.Tasks <= 2*spec.NumClients()
+	}
+
+	timed := spec.ClientsWarmUp(nil)
+	return timed != nil && warmUp.Seconds != nil && *warmUp.Seconds == *timed.Seconds
+}
+
+// yieldSearchWarmUp drops the warm-up of a search if an argument changes the load or a length.
+func (c *Config) yieldSearchWarmUp() {
+	overrides := c.keyTracker.Overrides()
+	if !c.hasSearchWarmUp || !slices.ContainsFunc(overrides, changesSchedule) {
+		return
+	}
+	if !slices.ContainsFunc(overrides, func(key string) bool { return keys.Within(key, warmUpKey) }) {
+		c.dropWarmUp()
+		return
+	}
+
+	// The user's own warm-up may have the other unit.
+	c.hasSearchWarmUp = false
+	for _, key := range []string{warmUpKey + ".tasks", warmUpKey + ".seconds"} {
+		if origin, isSet := c.keyTracker.Written(key); isSet && origin.Kind == keys.File && c.Metrics.WarmUp != nil {
+			c.keyTracker.Forget(key)
+			c.resetValue(key)
+		}
+	}
+}
+
+func (c *Config) dropWarmUp() {
+	c.keyTracker.Forget(warmUpKey)
+	c.Metrics.WarmUp = nil
+}
+
+// dropLongSearchWarmUp drops the warm-up of a search if it would take half of the trace or more.
+func (c *Config) dropLongSearchWarmUp(t trace.Trace) {
+	warmUp := c.Metrics.WarmUp
+	if c.hasSearchWarmUp && t != nil && warmUp != nil && warmUp.Tasks != nil && t.Report().Tasks <= 2**warmUp.Tasks {
+		c.dropWarmUp()
+	}
+}
+
+// renewSearchWarmUp gives a single run on t the warm-up that the search would choose now, if its own no longer suits.
+func (c *Config) renewSearchWarmUp(t trace.Trace) {
+	c.dropLongSearchWarmUp(t)
+	if c.Metrics.WarmUp == nil {
+		c.Metrics.WarmUp = c.lengths().ClientsWarmUp(t)
+	}
+}
