@@ -63,6 +63,12 @@ func WithLiveSearchLengths(axis string, b *config.Base, t trace.Trace) *config.B
 	if limitLeavesWorkUndone(cfg) && !isEndless(cfg) && !clientsPlayOnce(cfg) {
 		b = withLength(b, durationKey, durationWithinLimitS(cfg))
 	}
+
+	// Servers get no longer run, so a warm-up must leave a steady part: 60 tasks allow one for up to 10 clients.
+	const minTasksPerClient = 6
+	if clientsPlayOnce(cfg) && t != nil && t.Report().Tasks < minTasksPerClient*lengthsOf(cfg).NumClients() {
+		return b
+	}
 	return withWarmUpFor(axis, b, t)
 }
 

@@ -65,8 +65,9 @@ func TestASearchStatesTheLengthsOfItsTrials(t *testing.T) {
 		"users":                   {keys: "arrival.users=5" + tenMinutes, want: "limit 600"},
 		"an SLO for tasks":        {keys: "arrival.users=5 sla.slowdown=2" + tenMinutes, want: "duration 600"},
 
-		"a live rate":  {keys: "arrival.rate=2" + tenMinutes, isLive: true, want: "duration 600, limit 600"},
-		"live clients": {keys: clients + "40" + tenMinutes, isLive: true, want: "80 tasks, limit 600"},
+		"a live rate":    {keys: "arrival.rate=2" + tenMinutes, isLive: true, want: "duration 600, limit 600"},
+		"few live tasks": {keys: clients + "134", isLive: true},
+		"live clients":   {keys: clients + "40" + tenMinutes, isLive: true, want: "80 tasks, limit 600"},
 	} {
 		base, err := config.LoadBase(config.Sources{Set: strings.Fields(c.keys)})
 		expect.NoError(t, err)

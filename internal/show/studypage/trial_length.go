@@ -2,6 +2,7 @@ package studypage
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -55,8 +56,13 @@ func describeFewRequests(s *study.Sweep) string {
 	}
 
 	load := row.Load
+	numRequests := row.Figure(summarykey.NumRequests)
+	if load.WindowS != nil {
+		numRequests = math.Round(row.Figure(summarykey.RequestThroughput) * *load.WindowS)
+	}
+
 	hasMoreTraffic := load.Assumed != nil || load.Repeats != nil || measuresPartOfLog(s)
-	if numRequests := row.Figure(summarykey.MeasuredCalls); hasMoreTraffic && numRequests < minRequests {
+	if hasMoreTraffic && numRequests < minRequests {
 		return fmt.Sprintf("The runs are too short for a precise answer: the one with %s measured only %s.",
 			namedLoad(s.Axes[len(s.Axes)-1], row.AtLoad), human.Plural(int(numRequests), "request"))
 	}
