@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/metrics"
@@ -52,7 +53,7 @@ type Study struct {
 	space        *space.Space       // nil without a target
 	frontier     *frontierSearch    // nil unless it was asked for
 	draftChoice  search.DraftChoice // zero unless the search has chosen the number of draft tokens
-	askedBase    *config.Base       // with Maximize, the settings before the search has replaced a time limit
+	askedBase    *config.Base       // the settings before the search has replaced a time limit
 	// These are for [Study.SoFar].
 	selection     *search.Selection
 	lastAnnounced *search.Outcome
@@ -86,9 +87,10 @@ func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) 
 	if err := s.configureBatchJob(); err != nil {
 		return nil, err
 	}
-	if s.Maximize == "" {
+	if s.Maximize == "" { // otherwise each load gets its own warm-up
 		s.Base = sweep.WithClientsWarmUp(s.Base, trialBuilder.Trace(s.Base))
-	} else { // each load gets its own warm-up
+	}
+	if s.Maximize != "" || isOpenService(s.Base.Written()) {
 		trialBuilder.DurationFlag = sweep.DurationFlagOf(s.Base)
 		s.askedBase = s.Base
 		s.Base = sweep.WithLimitAsDuration(s.Base)
@@ -248,4 +250,11 @@ func checkWaitIsLimited(sla *metrics.SLA, class string) error {
 	return usererr.New("the SLO %v needs a limit on ttft or e2e as well", classSLO).
 		Because("a fleet could meet it while requests wait for minutes").
 		Advise("", "Add one, such as --slo '%s'.", targets)
+}
+
+// isOpenService reports whether tasks arrive at their own times, and without a deadline for all of them. No fleet can
+// then serve what arrives after a time limit.
+func isOpenService(cfg *config.Config) bool {
+	hasDeadline := cfg.SLA != nil && cfg.SLA.MakespanMs != nil
+	return work.IsOpenLoop(cfg.Arrival) && !hasDeadline
 }
