@@ -61,8 +61,8 @@ func judgeSteadyRate(s metrics.Summary) *metrics.Summary {
 	case s.Capacity != nil && s.Capacity.TooShort && s.Capacity.LowerBound:
 		// No SLO can decide, so the run's caution becomes one that withholds the verdict.
 		for i, f := range s.Findings {
-			if f.Code == "short_trace" {
-				s.Findings[i].Code = "not_steady"
+			if f.Code == "short_trace" && f.Weight == metrics.Caution {
+				s.Findings[i] = metrics.Finding{Code: "not_steady", Text: f.Text, Weight: f.Weight}
 			}
 		}
 	case s.Load.Rate == nil:
