@@ -55,6 +55,7 @@ func (c *Config) Plan() *run.Plan {
 		use := run.Use(p.role, &clusterCfg.Cache)
 		use.OtherConnector = c.userServers.fleet != nil && c.userServers.fleet.Pools[0].Role != "" &&
 			c.userServers.fleet.Pools[0].Command().HasOtherConnector()
+		use.MayHaveDraftModel = c.hasChosenFleet()
 		if f := c.userServers.fleet; f != nil {
 			command := f.Pools[min(i, len(f.Pools)-1)].Command()
 			use.NamesDraftModel = command.NamesDraftModel()

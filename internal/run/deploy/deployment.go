@@ -90,6 +90,8 @@ type Use struct {
 	NamesAllToAll bool
 	// NamesDraftModel reports that the user's command loads its drafter from another checkpoint.
 	NamesDraftModel bool
+	// MayHaveDraftModel is set for the file of a search, which has no key for the draft model of the search's command.
+	MayHaveDraftModel bool
 	// ShardsTokens reports that the user's command of SGLang has MegaMoE or sequence parallelism. These are timed like
 	// the one-sided all-to-all, but need no attention data parallelism.
 	ShardsTokens bool

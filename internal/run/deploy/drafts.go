@@ -22,7 +22,7 @@ func (d *Deployment) OwnDrafter() checkpoint.Drafter {
 func (d *Deployment) FailsToLoadMTP() bool {
 	drafter := d.OwnDrafter()
 	switch {
-	case !drafter.LacksMTP() || d.engineName() == "":
+	case !drafter.LacksMTP() || d.engineName() == "" || d.use.MayHaveDraftModel:
 		return false
 	case d.Engine.Backend == "sglang": // ModelConfig._config_draft_model has no class for its drafter
 		return modelIn("minimax_m3 minimax_m3_vl").appliesTo(d)
