@@ -199,6 +199,19 @@ func (s serverKeySync) dropOverriddenAutoscaler(assignedKey string) {
 	}
 }
 
+// dropOverriddenQuery removes the query of a deployment's trigger, if assignedKey gives that trigger a metric.
+func (s serverKeySync) dropOverriddenQuery(assignedKey string) {
+	triggerKey, setsMetric := strings.CutSuffix(assignedKey, ".metric")
+	if !setsMetric || !strings.Contains(triggerKey, ".hpa.triggers.") {
+		return
+	}
+
+	queryKey := triggerKey + ".query"
+	if origin, _ := s.config.keyTracker.Written(queryKey); origin.Kind == keys.Server {
+		s.config.resetValue(queryKey)
+	}
+}
+
 // roleSizedBy returns the role of the pool whose number of instances or scaling policy a key sets.
 func roleSizedBy(key string) (string, bool) {
 	for _, role := range poolRoles {

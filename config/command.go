@@ -278,6 +278,7 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	}
 
 	s.dropOverriddenAutoscaler(assignedKey)
+	s.dropOverriddenQuery(assignedKey)
 	s.resizeHostCache(assignedKey)
 }
 

@@ -42,16 +42,29 @@ func TestTheScrapeIntervalComesFromTheServersMonitor(t *testing.T) {
 		{name: "no monitor", query: runningSum, seconds: 30, hasNote: true},
 		{name: "own key", query: runningSum, set: []string{"cluster.scaling.hpa.scrape_interval_seconds=7"}, seconds: 7},
 		{name: "of other pods", query: runningSum, files: ofOthers, seconds: 30, hasNote: true},
-		{name: "of unknown pods", query: runningSum, files: ofService, seconds: 60},
+		{name: "of unknown pods", query: runningSum, files: ofService, seconds: 60, hasNote: true},
+		{name: "too slow for a guess", query: runningSum, files: strings.Replace(ofService, "1m", "1h", 1), seconds: 30, hasNote: true},
+		{name: "of another app", query: runningSum, files: strings.Replace(ofService, "a: b", "app: db", 1), seconds: 30, hasNote: true},
 		{name: "one of three", query: runningSum, files: ofOthers + ofService + ofPods, seconds: 10},
 		{name: "two of the servers", query: runningSum, files: ofPods + ofService + service, seconds: 60, hasNote: true},
-		{name: "a router's metric", query: "sum(llm_d_epp_request_running)", files: ofOthers + ofPods, seconds: 5},
+		{name: "a router's metric", query: "sum(llm_d_epp_request_running)", files: ofOthers + ofPods, seconds: 5, hasNote: true},
 	} {
 		b, err := deployedBase(t, server+kedaManifest(c.query, "")+c.files, c.set...)
 		p, notes := readingOf(t, b, err, metrics.Note)
 
 		expect.Equal(t, c.name, *p.Cluster.Scaling.HPA.ScrapeIntervalSeconds, c.seconds)
 		expect.Equal(t, c.name, strings.Contains(notes, "scraped every"), c.hasNote)
+	}
+}
+
+func TestTheUsersMetricReplacesTheQueryOfAManifest(t *testing.T) {
+	for _, assignment := range []string{"triggers.0.metric=waiting", "triggers=[{metric: waiting, threshold: 3}]"} {
+		b, err := deployedBase(t, chatServer+kedaManifest(runningSum, ""), "cluster.scaling.hpa."+assignment)
+		p, _ := readingOf(t, b, err, metrics.Caution)
+
+		trigger := (*p.Cluster.Scaling.HPA.Triggers)[0]
+		expect.Equal(t, assignment, trigger.Metric, "waiting")
+		expect.Equal(t, assignment, trigger.Query, "")
 	}
 }
 
@@ -158,6 +171,7 @@ func TestTheEditThatACautionNamesMendsTheMistake(t *testing.T) {
 		"second series":    {runningSum + " by (model) or vector(0)", "AverageValue", 4, 1},
 		"finish reasons":   {"rate(vllm:request_success_total[2m])", "Value", 0.05, 1},
 		"percent":          {"sum(vllm:kv_cache_usage_perc)", "AverageValue", 70, 1},
+		"within tolerance": {"avg(vllm:kv_cache_usage_perc)", "AverageValue", 0.95, 1},
 		"short range":      {"sum(rate(vllm:generation_tokens_total[30s]))", "AverageValue", 3, 1},
 		"never wakes":      {runningSum, "AverageValue", 4, 0},
 		"four at once":     {"avg by (model) (vllm:kv_cache_usage_perc) or vector(0)", "AverageValue", 60, 0},

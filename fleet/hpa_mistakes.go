@@ -47,8 +47,13 @@ func (h *hpaPolicy) mistakesOf(t parsedTrigger) (mistakes []string) {
 	}
 
 	comparesTotal := t.query.IsTotal() && t.hasTypeValue()
-	if t.query.IsFraction() && t.Threshold > 1 && !comparesTotal {
+	switch {
+	case !t.query.IsFraction(), comparesTotal:
+	case t.Threshold > 1:
 		add("never reaches its threshold of %g, because the KV usage is a fraction from 0 to 1: set its threshold to %.3g",
+			t.Threshold, h.intendedFraction(t.Threshold))
+	case t.Threshold*(1+h.up.tolerance) >= 1 && h.maxReplicas > 1: // 0.95 would need a usage above 1.045
+		add("never adds a pod, because even a full KV cache is within Kubernetes' tolerance of its threshold of %g: set its threshold to %.3g",
 			t.Threshold, h.intendedFraction(t.Threshold))
 	}
 
@@ -63,10 +68,12 @@ func (h *hpaPolicy) mistakesOf(t parsedTrigger) (mistakes []string) {
 }
 
 // intendedFraction reads a threshold as a percentage: 70 gives 0.7. It returns 0.8 for 2, which is no likely
-// percentage, and for 95, which even a full cache would not exceed by the tolerance of 10 %.
+// percentage, and for 95, which even a full cache would not exceed by the tolerance of 10 %. A tolerance of 50 %
+// lowers that to 0.6, so that the trigger acts at a usage of 0.9.
 func (h *hpaPolicy) intendedFraction(threshold float64) float64 {
 	if threshold < 10 || threshold*(1+h.up.tolerance) >= 100 {
-		return defaultSaturatedKVUsage
+		const maxActingUsage = 0.9
+		return min(defaultSaturatedKVUsage, maxActingUsage/(1+h.up.tolerance))
 	}
 	return threshold / 100
 }

@@ -107,6 +107,7 @@ func TestOnlyLikelyMistakesGetACaution(t *testing.T) {
 		{query: kvSum},
 		{query: kvSum + " * 100", threshold: 70},
 		{query: kvSum, threshold: 2, isValue: true},
+		{query: kvSum, threshold: 0.91, want: "tolerance*to 0.8"},
 		{query: "sum(rate(vllm:prompt_tokens_total[29s]))", want: "[29s] to [60s]"},
 		{query: "sum(rate(vllm:prompt_tokens_total[30s]))"},
 		{query: waitingSum + " or vector(0)", fromZero: true, want: "minReplicaCount"},
@@ -114,7 +115,7 @@ func TestOnlyLikelyMistakesGetACaution(t *testing.T) {
 		{query: "sum(dynamo_frontend_queued_requests)", fromZero: true},
 		{query: "sum(rate(vllm:num_incoming_requests_total[1m]) > bool 0)", fromZero: true},
 	} {
-		trigger := Trigger{Query: c.query, Threshold: max(c.threshold, 1)}
+		trigger := Trigger{Query: c.query, Threshold: max(c.threshold, 0.9)}
 		if c.isValue {
 			trigger.MetricType = new("Value")
 		}

@@ -47,6 +47,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	plan.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
 	plan.Arrival.RampS = 0
 	plan.Limits.Requests = new(max(minCalls, int(rounds*slots)))
+	plan.Pools = keepingLastInstance(plan.Pools)
 	plan.SLA = withoutTaskBounds(plan.SLA)
 	if workload.CheckCopies(s.original.trace.Report(), plan.Arrival, workload.Limits{}) != nil {
 		return 0, 0

@@ -34,6 +34,13 @@ func NewServer(p *Plan, o Options) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.close())
 	}
+
+	// The mistakes of an autoscaler's triggers are known already, and one of them leaves the clients without a server.
+	for _, finding := range s.fleet.findings() {
+		if finding.Code == "trigger_mistake" {
+			s.findings.Join(finding)
+		}
+	}
 	return &Server{service: s}, nil
 }
 

@@ -1,6 +1,10 @@
 package run
 
 import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/monitoring/kube"
 	"github.com/reprise-sim/reprise/internal/run/output"
 )
@@ -25,4 +29,19 @@ func (f *fleetRun) watchTriggers(files *output.Files) {
 			return write(decision)
 		}
 	}
+}
+
+// keepingLastInstance returns a copy of the pools in which those that scale on a query keep at least one instance. A
+// query may be unable to wake an empty pool, and a run that waits for a number of calls would then never end.
+func keepingLastInstance(pools []Pool) []Pool {
+	hasQuery := func(t fleet.Trigger) bool { return t.Query != "" }
+
+	pools = slices.Clone(pools)
+	for i := range pools {
+		scaling := &pools[i].Scaling
+		if slices.ContainsFunc(optional.Or(scaling.HPA.Triggers, nil), hasQuery) {
+			scaling.Min = max(scaling.Min, 1)
+		}
+	}
+	return pools
 }

@@ -119,7 +119,7 @@ func (b *builder) buildQuantile(fraction float64, buckets metricsql.Expr, at pos
 	}
 
 	names := operandShape.names &^ bucketLabel
-	return built, shape{names: names, isPerInstance: operandShape.isPerInstance, measuresLoad: true}, nil
+	return built, shape{names: names, isPerInstance: operandShape.isPerInstance, measuresLoad: true, mayBeNaN: true}, nil
 }
 
 func (b *builder) buildOverTime(function string, node *metricsql.RollupExpr, at position) (expression, shape, error) {

@@ -2,6 +2,7 @@ package promql
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -143,6 +144,27 @@ func TestAMeanIsKnownHoweverItIsWritten(t *testing.T) {
 		query, err := Parse(withFullNames(text))
 		expect.NoError(t, err)
 		expect.Equal(t, text, query.IsMean(), isMean)
+	}
+}
+
+func TestAnIdleInstanceDoesNotSpoilTheMendedQuery(t *testing.T) {
+	for text, want := range map[string]float64{
+		"histogram_quantile(1, $ttft_bucket)": 0.001,
+		"$ttft_sum / $ttft_count":             1,
+	} {
+		query, err := Parse(withFullNames(text))
+		expect.NoError(t, err)
+		mended, err := Parse(query.AsOneSeries(true))
+		expect.NoError(t, err)
+
+		store := NewStore(mended)
+		store.BeginScrape(0)
+		histogram := store.Metrics()[0]
+		for instance, count := range []float64{0, 4} {
+			store.Add(histogram, int32(instance), slices.Repeat([]float64{count}, len(histogram.Buckets)+2)...)
+		}
+
+		expect.Equal(t, text, mended.Evaluate(store, 0)[0].Value, want)
 	}
 }
 

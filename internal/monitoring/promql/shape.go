@@ -11,6 +11,7 @@ type shape struct {
 	isPerInstance bool // there is a series for each instance
 	isPerPart     bool // there is one for each of several buckets or finish reasons
 	keepsFallback bool // "or vector(n)" adds its series to one that has labels
+	mayBeNaN      bool // it is a quantile or a ratio, which has no finite value on an idle instance
 
 	// With twice the instances under twice the traffic, a value grows by 2 to the power of degree. That is 1 for a sum
 	// of waiting requests, and 0 for their mean or for a latency.
@@ -44,6 +45,11 @@ func (q *Query) AsOneSeries(asMean bool) string {
 		}
 	}
 	text := joinTokens(tokens)
+
+	// One idle instance would make the whole result NaN, which KEDA reads as 0. The comparison drops its series.
+	if q.shape.mayBeNaN && (q.shape.isPerInstance || q.shape.isPerPart) {
+		text = "(" + text + ") < Inf"
+	}
 
 	switch {
 	case asMean && q.shape.isPerInstance && q.shape.isPerPart:
@@ -82,6 +88,7 @@ func combinedShape(left, right shape, operator string, isBool bool) shape {
 		isPerInstance: left.isPerInstance || right.isPerInstance,
 		isPerPart:     left.isPerPart || right.isPerPart,
 		keepsFallback: left.keepsFallback || right.keepsFallback,
+		mayBeNaN:      left.mayBeNaN || right.mayBeNaN || (operator == "/" && right.measuresLoad),
 		measuresLoad:  (left.measuresLoad || right.measuresLoad) && !isBool,
 	}
 

@@ -31,6 +31,16 @@ func dropDeployedQueries(plan *run.Plan) {
 	}
 }
 
+// droppedPolicyKeys returns the keys of the scaling policies that [dropDeployedQueries] has turned off.
+func droppedPolicyKeys(plan *run.Plan) (policyKeys []string) {
+	for i := range plan.Pools {
+		if pool := &plan.Pools[i]; pool.DeployedPolicyKey != "" && pool.Scaling.Policy == fleet.None {
+			policyKeys = append(policyKeys, pool.DeployedPolicyKey)
+		}
+	}
+	return policyKeys
+}
+
 var metricByMeaning = map[servermetric.Meaning]string{
 	servermetric.Waiting:    "waiting",
 	servermetric.Running:    "running",

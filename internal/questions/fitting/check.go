@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -245,6 +246,9 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 		assign("trace.image_size", size)
 	}
 
+	for _, key := range droppedPolicyKeys(f.plan) {
+		assign(key, fleet.None)
+	}
 	if load.Instances > 0 {
 		assign(tunable.Instances, f.instancesPerServer)
 		likeness.With = human.Join(" and ", likeness.With, "one of its instances")

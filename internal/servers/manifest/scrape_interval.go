@@ -21,6 +21,10 @@ const (
 	otherPods
 )
 
+// maxGuessedInterval is Prometheus' --query.lookback-delta. A slower monitor leaves gaps in a query's result, so it is
+// unlikely to be the one that feeds an autoscaler.
+const maxGuessedInterval = 5 * time.Minute
+
 // scrapeInterval returns the time between the scrapes of the workload's engines, or else of a router. If the files
 // leave it open, reason says why it was chosen.
 func (w *workload) scrapeInterval(ofEngines bool) (seconds float64, reason string) {
@@ -39,23 +43,27 @@ func (w *workload) scrapeInterval(ofEngines bool) (seconds float64, reason strin
 		}
 	}
 
+	isGuess := !ofEngines || monitors == nil || w.targetOf(monitors[0]) != serverPods
 	var intervals []float64
 	for _, monitor := range monitors {
 		for _, endpoint := range cmp.Or(monitor.get("spec", "endpoints"), monitor.get("spec", "podMetricsEndpoints")).items() {
-			if interval, err := time.ParseDuration(endpoint.get("interval").text()); err == nil && interval > 0 {
+			interval, err := time.ParseDuration(endpoint.get("interval").text())
+			if err == nil && interval > 0 && (!isGuess || interval <= maxGuessedInterval) {
 				intervals = lists.AppendMissing(intervals, interval.Seconds())
 			}
 		}
 	}
 
-	switch len(intervals) {
-	case 0:
+	switch {
+	case len(intervals) == 0:
 		return kube.DefaultScrapeSeconds,
 			"the default of the Prometheus Operator, because no ServiceMonitor or PodMonitor in the files gives their interval"
-	case 1:
-		return intervals[0], ""
+	case len(intervals) > 1:
+		return slices.Max(intervals), "the longest of the intervals in the files"
+	case isGuess:
+		return intervals[0], "the interval of a monitor in the files that may be for other pods"
 	}
-	return slices.Max(intervals), "the longest of the intervals in the files"
+	return intervals[0], ""
 }
 
 // targetOf follows a monitor's matchLabels to the pods, for a ServiceMonitor by way of the Services in the files.
@@ -83,6 +91,8 @@ func (w *workload) targetOf(monitor *manifestObject) monitorTarget {
 		return otherPods
 	case podLabels.hasLabels(selector): // a Service usually has the labels of its pods
 		return serverPods
+	case podLabels.contradictsLabels(selector):
+		return otherPods
 	}
 	return unknownPods
 }
@@ -94,4 +104,14 @@ func (n yamlNode) hasLabels(selector yamlNode) bool {
 		}
 	}
 	return selector.exists()
+}
+
+// contradictsLabels reports whether a label of the selector has another value.
+func (n yamlNode) contradictsLabels(selector yamlNode) bool {
+	for key, value := range selector.entries() {
+		if label := n.get(key); label.exists() && label.text() != value.text() {
+			return true
+		}
+	}
+	return false
 }
