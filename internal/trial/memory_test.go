@@ -40,7 +40,7 @@ func TestSharedTrafficLeavesLessMemoryToTheTrials(t *testing.T) {
 
 	traffic := frommeans.Traffic{Input: 100, Output: 10, Draws: r.sharedTraffic}
 	twoUsers := &workload.Settings{Users: new(2)}
-	_, err := traffic.Load(twoUsers, &metrics.Window{}, 1, false)
+	_, err := traffic.InClosedLoop(twoUsers, metrics.Window{}, 1)
 	expect.NoError(t, err)
 	expect.Same(t, "beside the traffic", cluster.MaxRanks/r.admissionWeight(s), 2)
 }
