@@ -37,7 +37,7 @@ func TestScreensKeepTheirBudgets(t *testing.T) {
 		{command: "sweep " + logged + "--attain 95% --vary instances=1,2 --vary scale=max", lines: 10 + 2, want: "fails at"},
 		{
 			command: "sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max",
-			lines:   13 + 2,
+			lines:   1 + 13 + 2, // the first line says that this window is too short
 			want:    "assumed, no bursts",
 		},
 	} {
