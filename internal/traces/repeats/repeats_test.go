@@ -1,0 +1,34 @@
+package repeats
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// At 25 requests a second, the log of 100 requests spans 4 s. Its tasks take 6 s, so ten of them last for 15 repeats.
+func TestRepeatsFillTenTasksWithinEveryLimit(t *testing.T) {
+	log := &tasks.Derived{Counts: trace.Report{Tasks: 100, Calls: 100}}
+	arrival := workload.Defaults()
+	arrival.Rate = new(25.0)
+
+	for name, c := range map[string]struct {
+		limit func(*Rule)
+		want  int
+	}{
+		"ample limits":                 {limit: func(*Rule) {}, want: 15},
+		"a time limit of two tasks":    {limit: func(r *Rule) { r.maxS = 12 }, want: 3},
+		"a time limit under two tasks": {limit: func(r *Rule) { r.maxS = 11 }, want: 1},
+		"a duration under two tasks":   {limit: func(r *Rule) { r.allowedS = 11 }, want: 2},
+		"a limit of 550 requests":      {limit: func(r *Rule) { r.allowedRepeats = 5.5 }, want: 5},
+		"memory for seven repeats":     {limit: func(r *Rule) { r.maxRepeats = 7 }, want: 7},
+	} {
+		rule := Rule{taskS: 6, maxS: 1000, maxRepeats: 1000, allowedS: 1000, allowedRepeats: 1000}
+		c.limit(&rule)
+
+		expect.Equal(t, name, rule.Count(log, arrival), c.want)
+	}
+}
