@@ -1,25 +1,20 @@
 package trace_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 func openConversation(t *testing.T, firstOutput string) (trace.Trace, error) {
-	path := filepath.Join(t.TempDir(), "t.jsonl")
 	text := `{"schema":"reprise.trace","version":1}
 {"id":"a","task":"t","kind":"llm","input":{"tokens":[1,2]},"output":` + firstOutput + `}
 {"id":"b","task":"t","kind":"llm","input":{"extends":"a","keep":4,"tokens":[9]},"output":{"length":1}}
 `
-	expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	return formats.Open([]string{path}, formats.Options{})
+	return openContents(t, t.TempDir(), text)
 }
 
 func TestARetokenizedOutputHasTheServersCountAndKeepsItsIDs(t *testing.T) {
