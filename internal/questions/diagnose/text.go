@@ -96,7 +96,6 @@ func (d *Diagnosis) objectiveCell(c *Change) string {
 // change was tried, if the diagnosis was interrupted, or if dir is "".
 func (d *Diagnosis) Advice(dir string) (text, command string) {
 	inputs := shell.Quote(dir) + d.inputFlags
-	searchCommand := "reprise recommend " + inputs + d.attainFlag
 	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool {
 		return c.Meets || c.verdict == slo.Unreached
 	})
@@ -113,9 +112,17 @@ func (d *Diagnosis) Advice(dir string) (text, command string) {
 	case *d.Cause == misses.Tools:
 		return "No change meets the SLO: relax it, or shorten the tools and think times.", ""
 	case len(d.helpfulChanges(d.Changes)) == 0:
-		return fmt.Sprintf("None of %s helps. To search further:", human.Plural(len(d.Changes), "change")), searchCommand
+		return d.adviseSearch(fmt.Sprintf("None of %s helps.", human.Plural(len(d.Changes), "change")), inputs)
 	}
-	return "No single change meets the SLO. To search further:", searchCommand
+	return d.adviseSearch("No single change meets the SLO.", inputs)
+}
+
+// adviseSearch adds the advice to run reprise recommend to a conclusion. It has no command if that would be refused.
+func (d *Diagnosis) adviseSearch(conclusion, inputs string) (text, command string) {
+	if slo.WithoutWaitLimit(d.Target) != nil {
+		return conclusion + ` To search further, give "reprise recommend" an SLO that limits ttft or e2e too.`, ""
+	}
+	return conclusion + " To search further:", "reprise recommend " + inputs + d.attainFlag
 }
 
 // WriteText prints the diagnosis within 80 columns. Flags that are longer stay on one line, so that they can be pasted.

@@ -168,6 +168,16 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 	}
 }
 
+func TestNoSearchIsAdvisedThatWouldRefuseTheSLO(t *testing.T) {
+	d := halfMissed(changeWithAttainment("a", 0.5, false))
+	d.Target = &metrics.SLA{ITLMs: new(20.0)}
+
+	text, command := d.Advice("run")
+
+	expect.Says(t, "advice", text, "None of 1 change helps.*an SLO that limits ttft or e2e too")
+	expect.Equal(t, "command", command, "")
+}
+
 func TestACommandThatDoesNotFitItsLineGetsItsOwn(t *testing.T) {
 	for dir, want := range map[string]string{"run": "to: reprise simulate run\n", strings.Repeat("r", 60): "to:\n  reprise simulate rrr"} {
 		d := halfMissed(changeWithAttainment("a", 1, true))

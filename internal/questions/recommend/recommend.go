@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
@@ -223,22 +224,14 @@ func checkQuestion(q *Question) error {
 		return err
 	}
 
-	sla := cmp.Or(q.Base.Written().SLA, &metrics.SLA{})
 	if q.Maximize == sweep.Concurrency && q.Base.Written().Arrival.Capped() {
 		return usererr.New("--concurrency max cannot be used with --rate or --arrival").
 			Because("they set the load, which a higher concurrency does not raise").
 			Remedy("Remove them, or search with --rate max instead.")
 	}
 
-	// The empty class name selects the limits of the requests without a class SLO.
-	classes := []string{""}
-	for _, c := range sla.OwnTargets() {
-		classes = append(classes, c.Name)
-	}
-	for _, class := range classes {
-		if err := checkWaitIsLimited(sla, class); err != nil {
-			return err
-		}
+	if classSLO := slo.WithoutWaitLimit(q.Base.Written().SLA); classSLO != nil {
+		return missingWaitLimitError(*classSLO)
 	}
 
 	axes := slices.Concat(q.Axes, q.Also)
@@ -270,21 +263,10 @@ func MayVary(key string) bool {
 	return !isCommon && !strings.HasSuffix(key, ".num_instances")
 }
 
-// checkWaitIsLimited refuses the SLO of a class if it limits only the tokens after the first.
-func checkWaitIsLimited(sla *metrics.SLA, class string) error {
-	classSLO, objectives := sla.For(class), sla.ObjectivesFor(class)
-	if sla.OwnTargets() != nil { // a limit on gaps is for all classes, which have limits of their own
-		objectives = slices.DeleteFunc(slices.Clone(objectives), metrics.Objective.LimitsGaps)
-	}
-	classSLO.Objectives = &objectives
-
-	limits := classSLO.Limits("")
-	if limits.TTFTMs != nil || limits.E2EMs != nil || limits.ITLMs == nil || sla.BoundsTasks() {
-		return nil
-	}
-
-	targets := fmt.Sprintf("ttft<=2s,tpot<=%.6gms", *limits.ITLMs)
-	if len(objectives) > 0 {
+// missingWaitLimitError refuses the SLO of a class that limits only the tokens after the first.
+func missingWaitLimitError(classSLO metrics.SLA) error {
+	targets := fmt.Sprintf("ttft<=2s,tpot<=%.6gms", *classSLO.Limits("").ITLMs)
+	if objectives := *classSLO.Objectives; len(objectives) > 0 {
 		o := objectives[0]
 		targets = fmt.Sprintf("p95_ttft<=2s,%s_%s<=%.6gms", o.Statistic, o.Metric, o.LimitMs)
 	}
