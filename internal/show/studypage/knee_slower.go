@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -69,7 +70,7 @@ func describeTails(s *study.Sweep) string {
 }
 
 // addRange says what real servers would show at the highest load that meets the target, if the latency model has ranges.
-// Among the series that reach this load, it describes the best. Without verdicts, it describes the page's trial.
+// Among the series that reach this load, it describes the best. Without verdicts, it describes the peak of throughput.
 func addRange(t *page.Table, s *study.Sweep, records []study.Record) {
 	if tails := describeTails(s); tails != "" {
 		t.AddText("real servers", tails)
@@ -78,7 +79,7 @@ func addRange(t *page.Table, s *study.Sweep, records []study.Record) {
 
 	point := highestKneePoint(s, records)
 	if !hasVerdicts(s) {
-		point = fastestPoint(s, records)
+		point = fastestPoint(s, lists.Filter(records, meetsSLO))
 	}
 	if point == nil {
 		return

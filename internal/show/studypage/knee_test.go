@@ -50,4 +50,8 @@ func TestWithoutVerdictsRealServersAreDescribedAtTheHighestThroughput(t *testing
 	}
 
 	wantAll(t, fmt.Sprint(sweepConditions(s, records, false)), "at concurrency 8 with 3 draft tokens")
+
+	// The ranges are for a trial that is worth testing, which an overloaded one is not.
+	records[2]["meets"] = "false"
+	wantAll(t, fmt.Sprint(sweepConditions(s, records, false)), "at concurrency 8 with 2 draft tokens")
 }
