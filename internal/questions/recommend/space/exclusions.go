@@ -154,6 +154,7 @@ func (sp *Space) Exclusions() []study.Exclusion {
 		if kind == tooManyGPUs {
 			excluded.Advice = advice.On("", " than --max-gpus allows")
 			excluded.Reason = "each needs more GPUs" + excluded.Advice.Text
+			excluded.Remedy = "allow more GPUs, or name larger ones"
 		}
 		list = append(list, excluded)
 	}
