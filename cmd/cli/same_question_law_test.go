@@ -185,7 +185,7 @@ func (q maxLoadQuestion) atLoad(load float64) maxLoadQuestion {
 }
 
 // checkFleetAt requires that one GPU is the answer for a load that it serves. Under a time limit, another answer
-// needs the caution that the run is too short.
+// must say that the run is too short.
 func (q maxLoadQuestion) checkFleetAt(t *testing.T, load float64) {
 	if load == 0 || (load < 1 && !strings.Contains(q.args, "--rate")) {
 		return
@@ -193,7 +193,8 @@ func (q maxLoadQuestion) checkFleetAt(t *testing.T, load float64) {
 
 	for _, command := range []string{"recommend --vary tp=1", "recommend --vary tp=1 --max-time 2m"} {
 		answer := gjson.Parse(q.atLoad(load).ask(t, command+" --json --jobs 1"))
-		isTooShort := answer.Get(`findings.#(code=="not_steady").weight`).Str == "caution"
+		isUnsteady := answer.Get(`findings.#(code=="not_steady").weight`).Str == "caution"
+		isTooShort := isUnsteady || answer.Get("few_requests").Exists()
 		mayDiffer := isTooShort && strings.Contains(command, "--max-time")
 
 		if gpus := answer.Get("best.gpus").Num; gpus != 1 && !mayDiffer {

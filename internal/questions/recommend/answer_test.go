@@ -238,3 +238,32 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 		}
 	}
 }
+
+func TestAFleetThatAShortRunMayHaveEnlargedSaysSo(t *testing.T) {
+	// A server takes 10 s for a request, so it serves 0.1 requests a second.
+	for _, c := range []struct {
+		name       string
+		set        []string
+		saysTooFew bool
+	}{
+		{"a part of the log", []string{"arrival.profile.duration_s=400"}, true},
+		{"the whole log", nil, false},
+		{"one GPU", []string{"arrival.profile.duration_s=2000", constantRate("0.05")}, false},
+	} {
+		_, answer := tenSecondQuestion(t, 8, c.set...).mustAnswer(t)
+
+		expect.Equal(t, c.name+": has a fleet", answer.Best != nil, true)
+		expect.Equal(t, c.name, answer.FewRequests > 0, c.saysTooFew)
+	}
+}
+
+func TestASmallBatchJobIsNoShortRun(t *testing.T) {
+	question := tenSecondQuestion(t, 8,
+		"trace={input: 8, output: 2}", "arrival.process=burst", "limits={requests: 2, max_sim_time_ms: 60000}")
+	question.trace = ""
+
+	_, answer := question.mustAnswer(t)
+
+	expect.Equal(t, "GPUs", answer.Best.GPUs, 2)
+	expect.Equal(t, "few requests", answer.FewRequests, 0)
+}

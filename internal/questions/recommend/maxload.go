@@ -59,10 +59,6 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	if answer.MaxLoad == nil {
 		return answer, nil
 	}
-
-	if sweep.HasStatedLength(s.Base) && answer.bestTrial.Load != nil {
-		answer.FewRequests = answer.bestTrial.FewRequests()
-	}
 	return answer, s.addLoadsOfRivals(sweep.WithPurpose(ctx, study.Checking), answer)
 }
 

@@ -66,7 +66,7 @@ type Recommendation struct {
 	MaxLoad *float64 `json:"max_load"`
 	// MaxLoadEndedBy is the flag that made the run of the next load too short, so that MaxLoad is only a lower bound.
 	MaxLoadEndedBy string `json:"max_load_ended_by,omitempty"`
-	// FewRequests is [Trial.FewRequests] of the run at MaxLoad, if the user has stated its length.
+	// FewRequests is [Trial.FewRequests] of the run of Best, if the user has stated its length.
 	FewRequests int `json:"few_requests,omitempty"`
 
 	ToBuy    *Purchase       `json:"to_buy"`   // nil without Best or a named GPU
@@ -343,7 +343,7 @@ type Search struct {
 type Exclusion struct {
 	Reason string `json:"reason"`
 	Shapes int    `json:"shapes"`
-	Remedy string `json:"-"` // if no other GPU or layout helps
+	Remedy string `json:"-"` // if there is a better one than another GPU or layout
 	// Advice is the part of Reason that applies only on the command line.
 	Advice advice.Advice `json:"advice,omitzero"`
 }

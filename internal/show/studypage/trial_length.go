@@ -50,23 +50,27 @@ func trialOfStatedLength(s *study.Sweep, knee *study.Knee) (nearest *study.Row) 
 func describeFewRequests(s *study.Sweep) string {
 	for _, knee := range s.Knees {
 		if row := trialOfStatedLength(s, &knee); row != nil && row.FewRequests() > 0 {
-			return describeShortRun(loadOfSeries(s, knee.Labels, row.AtLoad), row.FewRequests())
+			return describeShortRun("at "+loadOfSeries(s, knee.Labels, row.AtLoad), row.FewRequests())
 		}
 	}
 	return ""
 }
 
-// describeFewRequestsAtMaxLoad is [describeFewRequests] for a recommendation.
-func describeFewRequestsAtMaxLoad(r *study.Recommendation) string {
-	if r.MaxLoad == nil || r.FewRequests == 0 || r.MaxLoadEndedBy != "" {
+// describeFewRequestsOfBest is [describeFewRequests] for a recommendation.
+func describeFewRequestsOfBest(r *study.Recommendation) string {
+	switch {
+	case r.FewRequests == 0 || r.MaxLoadEndedBy != "":
 		return ""
+	case r.MaxLoad == nil:
+		return describeShortRun("on this fleet", r.FewRequests)
 	}
-	return describeShortRun(maximizedUnit(r).format(*r.MaxLoad), r.FewRequests)
+	return describeShortRun("at "+maximizedUnit(r).format(*r.MaxLoad), r.FewRequests)
 }
 
-func describeShortRun(load string, numRequests int) string {
-	return fmt.Sprintf("The runs are too short for a precise answer: the one at %s measured only %s.",
-		load, human.Plural(numRequests, "request"))
+// describeShortRun warns of a run with few requests. whichRun is a phrase such as "at 8 users".
+func describeShortRun(whichRun string, numRequests int) string {
+	return fmt.Sprintf("The runs are too short for a precise answer: the one %s measured only %s.",
+		whichRun, human.Plural(numRequests, "request"))
 }
 
 // measuresPartOfLog reports whether the user's length has kept some tasks of a trace out of a search's answer.

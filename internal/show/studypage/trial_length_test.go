@@ -39,6 +39,15 @@ func TestOnlyTheUsersLengthIsBlamedForFewRequests(t *testing.T) {
 	expect.Says(t, "a whole log", describeShortTrial(wholeLog), "")
 }
 
+func TestARecommendationNamesItsRunWithFewRequests(t *testing.T) {
+	r := &study.Recommendation{FewRequests: 120}
+	expect.Says(t, "a given load", describeFewRequestsOfBest(r), "the one on this fleet measured only 120 requests")
+
+	r.Maximized = "arrival.users"
+	r.MaxLoad = new(8.0)
+	expect.Says(t, "the highest load", describeFewRequestsOfBest(r), "the one at 8 users measured only 120 requests")
+}
+
 func TestARunThatAFlagHasEndedGivesOnlyALowerBound(t *testing.T) {
 	s := searchOfFleets(10)
 	s.Knees[0].Unreached, s.Knees[0].EndedBy = new(16.0), "--limit"
