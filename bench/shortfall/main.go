@@ -142,7 +142,7 @@ func (b *benchmark) recommend(q question, flags ...string) (r result) {
 	exitOnError(err)
 	exitOnError(cmd.Start())
 
-	// The two searches begin after the first line with the verdict.
+	// The two searches follow the verdict. So do rows such as "with FP8", which makes their time an upper bound.
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
 		if r.cpuSUntilVerdict == 0 && strings.Contains(lines.Text(), "no fleet meets the SLO") {
 			r.cpuSUntilVerdict = cpuSeconds(cmd.Process.Pid)
