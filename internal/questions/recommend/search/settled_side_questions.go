@@ -214,12 +214,11 @@ func (st *Settled) Moves(
 	}
 
 	// Without an answer this fleet may be the only one that the user is offered, so it must hold in the longer run too.
-	if isUnconfirmed := !isAnswer && cheapest != nil && caseSearch.traffic.Copies.Copies == 0; isUnconfirmed {
-		stages := caseSearch.confirmationStages(cheapest)
-		if stages != nil && !stages[0].traffic.Copies.Exempts(cheapest.Trial) {
-			onCopies := *sensitivity
-			onCopies.Copies = stages[len(stages)-1].traffic.Copies
-			return st.Moves(ctx, &onCopies, fleet, isAnswer, limit)
+	if !isAnswer && err == nil {
+		var refuting *sweep.SensitivityCase
+		refuting, err = st.refutingLongerRun(ctx, caseSearch, cheapest, fleet)
+		if refuting != nil {
+			return st.Moves(ctx, refuting, fleet, isAnswer, limit)
 		}
 	}
 	dependence.Trials = caseSearch.numTrials()
@@ -242,6 +241,28 @@ func (st *Settled) Moves(
 		dependence.Changes = Changes(cheapest.Shape, fleet.Shape)
 	}
 	return dependence, err
+}
+
+// refutingLongerRun returns the sensitivity case of a search with the copies of its longer run, if found misses there.
+// Otherwise it returns nil, as it does if found is nil or needs no such run. fleet is as for [Settled.Under].
+func (st *Settled) refutingLongerRun(
+	ctx context.Context, caseSearch *Search, found, fleet *Outcome,
+) (*sweep.SensitivityCase, error) {
+	if found == nil || caseSearch.traffic.Copies.Copies > 0 {
+		return nil, nil
+	}
+	stages := caseSearch.confirmationStages(found)
+	if stages == nil || stages[0].traffic.Copies.Exempts(found.Trial) {
+		return nil, nil
+	}
+
+	onCopies := *caseSearch.traffic.Opposite
+	onCopies.Copies = stages[len(stages)-1].traffic.Copies
+	longRun, err := st.Under(&onCopies, fleet).Try(ctx, found.Candidate)
+	if err != nil || longRun.Passed {
+		return nil, err
+	}
+	return &onCopies, nil
 }
 
 // isRounding reports whether two fleets of over four GPUs differ by a single GPU, which the slightest change of the

@@ -103,6 +103,28 @@ func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {
 	expect.Equal(t, "it cannot run", got, nil)
 }
 
+func TestWithoutAnAnswerTheFleetOfACaseMustHoldOnCopies(t *testing.T) {
+	const callsOfLongerRun = 6 * 22 // 20 minutes of six calls, which come every 9.5 s
+
+	gpusAndCalls := func(prefillMs int) (gpus float64, numSimulatedCalls int) {
+		settled := slightlyOverloaded(t, 4).Settled()
+		fleet, err := settled.baseSearch.Try(t.Context(), settled.space.Shapes()[0].WithCounts(1))
+		expect.NoError(t, err)
+		sensitivity := &sweep.SensitivityCase{Set: []keys.Assignment{space.Assign("latency.prefill_ms", prefillMs)}}
+
+		got, err := settled.Moves(t.Context(), sensitivity, fleet, false, UpTo(4))
+		expect.NoError(t, err)
+		return *got.GPUs, settled.scope.Lab.Runner.Calls()
+	}
+
+	gpus, _ := gpusAndCalls(10_000)
+	expect.Equal(t, "GPUs if one falls behind", gpus, 2)
+
+	gpus, numSimulatedCalls := gpusAndCalls(9000)
+	expect.Equal(t, "GPUs if one keeps up", gpus, 1)
+	expect.Equal(t, "longer runs if one keeps up", numSimulatedCalls/callsOfLongerRun, 1)
+}
+
 func TestChangedServersAreSizedInEveryLayout(t *testing.T) {
 	q, small, _ := burstQuestion(t, 6)
 	settled := settledOn(q)
