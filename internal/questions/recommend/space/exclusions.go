@@ -154,7 +154,7 @@ func (sp *Space) Exclusions() []study.Exclusion {
 		if kind == tooManyGPUs {
 			excluded.Advice = advice.On("", " than --max-gpus allows")
 			excluded.Reason = "each needs more GPUs" + excluded.Advice.Text
-			excluded.Remedy = "allow more GPUs, or name larger ones"
+			excluded.Remedy = "allow more GPUs, or try other GPUs or layouts"
 		}
 		list = append(list, excluded)
 	}

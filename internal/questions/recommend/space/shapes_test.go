@@ -163,7 +163,7 @@ func TestExclusionsAreCountedByLayoutAndKind(t *testing.T) {
 	expect.Same(t, "reasons", got, []string{
 		"2 l4 TP1: 3 GB short ()",
 		"1 l4 TP2: 1 GB short (mend)",
-		"2 each needs more GPUs than --max-gpus allows (allow more GPUs, or name larger ones)",
+		"2 each needs more GPUs than --max-gpus allows (allow more GPUs, or try other GPUs or layouts)",
 		"1 no room ()",
 	})
 	expect.Says(t, "the context", sp.contextFinding(), "2 of 7 configurations*--max-model-len 900")
