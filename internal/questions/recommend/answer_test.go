@@ -249,6 +249,11 @@ func TestAFleetThatAShortRunMayHaveEnlargedSaysSo(t *testing.T) {
 		{"a part of the log", []string{"arrival.profile.duration_s=400"}, true},
 		{"the whole log", nil, false},
 		{"one GPU", []string{"arrival.profile.duration_s=2000", constantRate("0.05")}, false},
+		{
+			"one instance of two GPUs",
+			[]string{"arrival.profile.duration_s=2000", constantRate("0.05"), "engine.tensor_parallel_size=2"},
+			false,
+		},
 	} {
 		_, answer := tenSecondQuestion(t, 8, c.set...).mustAnswer(t)
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -24,6 +25,13 @@ func (sel *Selection) CheapestFailingByEnd(best *Outcome) (cheapest *Outcome) {
 		}
 	}
 	return cheapest
+}
+
+// HasCheaperMiss reports whether a fleet that costs less than best has run on the given traffic and missed the target.
+func (sel *Selection) HasCheaperMiss(best *Outcome) bool {
+	return slices.ContainsFunc(sel.baseSearch.outcomes.inGridOrder(), func(o *Outcome) bool {
+		return o.Cost() < best.Cost() && !o.Passed && o.Status != study.Refused
+	})
 }
 
 // ReachedInLongerRun reports whether a fleet that holds has reached its load in the last stage.
