@@ -55,7 +55,7 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 	if n := r.scan.numSyntheticPrompts; n > 0 {
 		r.noteDetails("", fmt.Sprintf(
 			"%s of %s have prompts without token ids in the trace: the ids are made up, preserving shared prefixes",
-			formatCount(n), formatCalls(r.scan.numCalls)))
+			human.Count(n), formatCalls(r.scan.numCalls)))
 	}
 	if len(r.scan.models) > 1 {
 		r.addFinding(severalModels,
@@ -65,7 +65,7 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 	if report := r.source.Report(); report.ImageCalls > 0 {
 		r.addFinding("images",
 			"%s of %s have images, but a replay sends no pixels: their tokens go as text, which spares the server its preprocessing and its encoder, so these calls count as unfaithful.",
-			formatCount(report.ImageCalls), formatCalls(report.Calls))
+			human.Count(report.ImageCalls), formatCalls(report.Calls))
 	}
 	r.addNotes(r.settings.taskSLONotes()...)
 	if len(toolsWithoutCommand) > 0 {
@@ -330,7 +330,7 @@ func (s *traceScan) refusalError() error {
 	}
 	if len(constrained) > 0 {
 		err = err.Remedy("Add --ignore-grammar to send %s of them without their output constraint.",
-			formatCount(len(constrained)))
+			human.Count(len(constrained)))
 	}
 	if s.numCalls > 0 {
 		err = err.Remedy("To send only the other calls, add --on-refused reject.")
@@ -353,7 +353,7 @@ func (s *traceScan) notes(model string) (notes []string) {
 	if s.numLengthOnly > 0 {
 		notes = append(notes, fmt.Sprintf(
 			"the trace lacks token ids of %s of %s: only their length is forced (--tokens exact refuses them)",
-			formatCount(s.numLengthOnly), formatCalls(s.numCalls)))
+			human.Count(s.numLengthOnly), formatCalls(s.numCalls)))
 	}
 	if n := len(s.refusalByID); n > 0 {
 		notes = append(notes, fmt.Sprintf("%s cannot be sent as recorded: rejected when due, the first: %v",

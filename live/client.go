@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -64,13 +65,13 @@ func (r *Replay) checkOpenFiles() error {
 	numConcurrent, err := r.overlappingTasks(maxCalls)
 	if numConcurrent > maxConnections {
 		return usererr.New("%s calls run at once, but this process may have only %d open files",
-			formatCount(numConcurrent), limit).
+			human.Count(numConcurrent), limit).
 			Remedy("Lower the load, or raise the limit first: ulimit -n %d", numConcurrent+reservedFiles)
 	}
 	if limit < ampleFiles && s.Arrival.Mode != workload.ModeConcurrency {
 		r.addNotes(fmt.Sprintf(
 			"the limit of %d open files allows about %s concurrent calls; more will fail (raise it with ulimit -n)",
-			limit, formatCount(maxConnections)))
+			limit, human.Count(maxConnections)))
 	}
 	return err
 }
@@ -111,15 +112,15 @@ func (r *Repetition) invalidReason() string {
 	offered := formatCalls(int(r.Summary.Accounting.Offered))
 	if n := r.Failures.Kinds[metrics.ClientLimit]; n > 0 {
 		return fmt.Sprintf("%s of %s failed because the client ran out of open files or ports (ulimit -n)",
-			formatCount(n), offered)
+			human.Count(n), offered)
 	}
 	if lag := &r.Lag; lag.Late > 0 {
 		return fmt.Sprintf("the client sent %s of %s later than --max-lag %v, one by %.2f ms",
-			formatCount(lag.Late), offered, msToDuration(lag.LimitMs), float64(lag.Max))
+			human.Count(lag.Late), offered, msToDuration(lag.LimitMs), float64(lag.Max))
 	}
 	if lag := &r.Lag; lag.LimitMs > 0 && lag.Stalled > 0 {
 		return fmt.Sprintf("the client stood still for longer than --max-lag %v during %s of %s, once for %.0f ms",
-			msToDuration(lag.LimitMs), formatCount(lag.Stalled), offered, lag.StallMs)
+			msToDuration(lag.LimitMs), human.Count(lag.Stalled), offered, lag.StallMs)
 	}
 	return ""
 }
@@ -131,7 +132,7 @@ func (r *Repetition) Outage() error {
 	}
 	a := &r.Summary.Accounting
 	return usererr.New("%s of %s failed: the server does not answer any more (%s); results cover %s",
-		formatCount(a.Failed), formatCalls(int(a.Offered)),
+		human.Count(a.Failed), formatCalls(int(a.Offered)),
 		strings.Join(r.Failures.Gone, ", "), formatCalls(int(a.Completed))).
 		Remedy("Look for the cause in the server's log, and replay again once it is back.")
 }

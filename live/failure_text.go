@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -29,7 +30,7 @@ func (f *Failures) rows() (rows [][2]string) {
 		}
 		text += call.Detail
 		if numMore := numBefore - len(rest) - 1; numMore > 0 {
-			text += fmt.Sprintf(" (and %s more like it)", formatCount(numMore))
+			text += fmt.Sprintf(" (and %s more like it)", human.Count(numMore))
 		}
 		rows = append(rows, [2]string{"failed", text})
 	}

@@ -75,7 +75,7 @@ func (r *Repetition) addFindings() {
 		}
 		findings.Add("warm_cache",
 			"The cache was warm: %s found at least %s cached tokens that this run had not sent; %s.",
-			formatCalls(r.Warm.Calls), formatCount(r.Warm.Tokens), advice)
+			formatCalls(r.Warm.Calls), human.Count(r.Warm.Tokens), advice)
 	}
 	if r.drafts != nil {
 		r.drafts.Examine(findings, "The server")
@@ -86,7 +86,7 @@ func (r *Repetition) addFindings() {
 	if n := r.Fidelity.Unfaithful - r.Fidelity.WithImages; n > 0 {
 		findings.Add("unfaithful",
 			"The outputs of %s of %s differ from the recording, so the server did different work; %s.",
-			formatCount(n), formatCalls(int(r.Summary.Accounting.Completed)), r.unfaithfulAdvice())
+			human.Count(n), formatCalls(int(r.Summary.Accounting.Completed)), r.unfaithfulAdvice())
 	} else if len(r.Astray) > 0 { // forcing failed in a way that belongs to no single call
 		findings.Add("unfaithful", "The run is not faithful: %s.", r.Astray[0])
 	} else if n := r.Fidelity.WithImages; n > 0 {

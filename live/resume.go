@@ -58,7 +58,7 @@ func (r *Replay) resume() error {
 	}
 
 	r.addNotes(fmt.Sprintf("resuming: %s of %s complete",
-		formatCount(len(folders.savedRepetitions)), human.Counted(r.settings.Repetitions, "repetition")))
+		human.Count(len(folders.savedRepetitions)), human.Counted(r.settings.Repetitions, "repetition")))
 	return nil
 }
 

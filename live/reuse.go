@@ -74,7 +74,7 @@ func (h *hitReports) describe(s *metrics.Summary, mayDropHits bool) {
 		numAnswers := h.numReporting + h.numSilent
 		s.Findings.AddAtMost(metrics.WeightOfShare(h.numSilent, numAnswers), reuseDiffers,
 			"Only %s of %s answers reported their cached tokens, with a hit rate of %s, and the others count as misses, so the run's hit rate may be too low: check whether a gateway drops that count.",
-			formatCount(h.numReporting), formatCount(numAnswers),
+			human.Count(h.numReporting), human.Count(numAnswers),
 			human.Percent(float64(h.cachedTokens)/float64(max(1, h.inputTokens))))
 	}
 }

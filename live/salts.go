@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/token"
@@ -83,7 +84,7 @@ func (r *Replay) useSalts(scope string) {
 	if n := r.scan.numIsolatedTasks; n > 0 && scope == SaltTask {
 		r.addFinding("isolated_prefixes",
 			"%s of %s tasks begin like an earlier one but cannot reuse its cached prefix, as each has its own cache salt; to give all tasks the same salt, add --cache-salt run.",
-			formatCount(n), formatCount(r.trace.Report().Tasks))
+			human.Count(n), human.Count(r.trace.Report().Tasks))
 	}
 	r.settings.CacheSalt = scope
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -165,7 +166,7 @@ func (s *scraper) addFindings(findings *metrics.Findings) {
 	if succeeded, failed := s.numSucceeded.Load(), s.numFailed.Load(); succeeded > 0 && failed > 0 {
 		findings.Add("scrapes_missed",
 			"%s of %s requests for /metrics failed, so the server metrics have gaps; check the servers' logs.",
-			formatCount(failed), formatCount(succeeded+failed))
+			human.Count(failed), human.Count(succeeded+failed))
 	}
 }
 

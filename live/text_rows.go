@@ -92,13 +92,13 @@ func (g repetitionGroup) describeCalls() string {
 		achieved = "had the planned lengths"
 	}
 	outcomes := []string{
-		fmt.Sprintf("%s of %s %s", formatCount(numGood), formatCount(fidelity.PlannedCalls-unneeded), achieved),
-		formatCount(failed) + " failed",
+		fmt.Sprintf("%s of %s %s", human.Count(numGood), human.Count(fidelity.PlannedCalls-unneeded), achieved),
+		human.Count(failed) + " failed",
 	}
 
 	addIfAny := func(calls int64, outcome string) {
 		if calls > 0 {
-			outcomes = append(outcomes, formatCount(calls)+" "+outcome)
+			outcomes = append(outcomes, human.Count(calls)+" "+outcome)
 		}
 	}
 	addIfAny(int64(fidelity.Unfaithful), "differed")
@@ -111,15 +111,13 @@ func (g repetitionGroup) describeCalls() string {
 	return strings.Join(outcomes, "; ")
 }
 
-func formatCount[N int | int64](n N) string { return human.Count(float64(n)) }
-
 func (g repetitionGroup) describeTokens() string {
 	total := g.totalFidelity()
 	if total.ForcedTokens == 0 && g.forcingLevel() < force.Tokens {
 		return ""
 	}
 	return fmt.Sprintf("%s forced and %s verified of %s planned",
-		formatCount(total.ForcedTokens), formatCount(total.VerifiedTokens), formatCount(total.PlannedTokens))
+		human.Count(total.ForcedTokens), human.Count(total.VerifiedTokens), human.Count(total.PlannedTokens))
 }
 
 func (g repetitionGroup) describeExperts() string {
@@ -128,7 +126,7 @@ func (g repetitionGroup) describeExperts() string {
 		return ""
 	}
 	return fmt.Sprintf("%s forced and %s verified of %s planned",
-		human.Counted(total.ForcedExperts, "choice"), formatCount(total.VerifiedExperts), formatCount(total.PlannedExperts))
+		human.Counted(total.ForcedExperts, "choice"), human.Count(total.VerifiedExperts), human.Count(total.PlannedExperts))
 }
 
 func (g repetitionGroup) describeDrafts() string {
@@ -144,7 +142,7 @@ func (g repetitionGroup) describeDrafts() string {
 		return ""
 	}
 	return fmt.Sprintf("%s of %s output tokens were accepted drafts (%s)",
-		formatCount(total.Accepted), formatCount(total.Outputs), human.Percent(total.Share()))
+		human.Count(total.Accepted), human.Count(total.Outputs), human.Percent(total.Share()))
 }
 
 func (g repetitionGroup) describeTools() string {

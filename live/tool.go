@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -118,12 +119,12 @@ func (r *ToolRuns) addFindings(findings *metrics.Findings) {
 func (r *ToolRuns) String() string { return "tools: " + r.describeCounts() }
 
 func (r *ToolRuns) describeCounts() string {
-	line := fmt.Sprintf("%s run", formatCount(r.Run))
+	line := fmt.Sprintf("%s run", human.Count(r.Run))
 	if r.Unfinished > 0 {
-		line += fmt.Sprintf(", %s of them unfinished", formatCount(r.Unfinished))
+		line += fmt.Sprintf(", %s of them unfinished", human.Count(r.Unfinished))
 	}
 	if r.Failed > 0 {
-		line += fmt.Sprintf(", %s of them failed, such as %s", formatCount(r.Failed), r.Such)
+		line += fmt.Sprintf(", %s of them failed, such as %s", human.Count(r.Failed), r.Such)
 	}
 	return line
 }

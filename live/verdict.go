@@ -67,8 +67,8 @@ func (t *TextPrompts) String() string {
 		return "the server did not count their tokens"
 	}
 	return fmt.Sprintf("the server counted %s where the trace has %s (%+.1f %%, at most %s in a call)",
-		human.Counted(t.Counted, "token"), formatCount(t.Planned),
-		100*float64(t.Counted-t.Planned)/float64(t.Planned), formatCount(int(t.Largest)))
+		human.Counted(t.Counted, "token"), human.Count(t.Planned),
+		100*float64(t.Counted-t.Planned)/float64(t.Planned), human.Count(int(t.Largest)))
 }
 
 // Unfaithful is a call whose response differs from the recording.

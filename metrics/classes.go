@@ -167,8 +167,8 @@ func classTable(s *Summary, width int) []string {
 		}
 		row := []any{
 			ClassName(c.Name),
-			formatCount(c.Measured.Calls),
-			formatCount(c.Measured.Lost),
+			human.Count(c.Measured.Calls),
+			human.Count(c.Measured.Lost),
 			formatNumber(c.TTFT.Median),
 			formatNumber(c.TTFT.P99),
 			formatNumber(c.TPOT.P99),

@@ -107,7 +107,7 @@ func (s *Start) findingWith(remedy advice.Advice) Finding {
 	var findings Findings
 	findings.Add("common_start",
 		"All clients started %s on empty caches, and %s of the %s in that first burst missed the SLO, while %s%s.",
-		s.when(), formatCount(s.Missed), human.Counted(s.Calls, "request"), later, remedy.Tail())
+		s.when(), human.Count(s.Missed), human.Counted(s.Calls, "request"), later, remedy.Tail())
 	return findings[0]
 }
 

@@ -100,7 +100,7 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
 		findings.AddAtMost(weightOfLost(a.Rejected), "rejected",
 			"%s of %s %s rejected%s, and the latencies cover only the others%s.",
-			formatCount(a.Rejected), human.Counted(a.Offered, "request"), wasOrWere(a.Rejected),
+			human.Count(a.Rejected), human.Counted(a.Offered, "request"), wasOrWere(a.Rejected),
 			formatReasonsWith(reasontext.Of, reasons, a.Rejected), remedyTail(reasons, isMeasured))
 	}
 
@@ -119,19 +119,19 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 	if lost > 0 {
 		findings.AddAtMost(weightOfLost(lost), "not_completed",
 			"%s of %s failed or did not finish%s, and the latencies cover only the others%s.",
-			formatCount(lost), human.Counted(a.InTrace, "request"),
+			human.Count(lost), human.Counted(a.InTrace, "request"),
 			formatReasonsWith(reasontext.Of, reasons, lost), remedyTail(reasons, isMeasured))
 	}
 
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
 		findings.AddAtMost(WeightOfShare(n, a.Completed), "clipped",
 			"%s of %s %s cut short at the context length, which lowers the latencies%s.",
-			formatCount(n), human.Counted(a.Completed, "output"), wasOrWere(n), longerContextAdvice(isMeasured).Tail())
+			human.Count(n), human.Counted(a.Completed, "output"), wasOrWere(n), longerContextAdvice(isMeasured).Tail())
 	}
 	if n := a.numShortAnswers(); n > 0 {
 		findings.Add("short_answers",
 			"The outputs of %s of %s have less than three quarters of the tokens that were asked for, and count as misses. Check the server's limits on output and context, or accept any length with --force none.",
-			formatCount(n), human.Counted(a.Completed, "call"))
+			human.Count(n), human.Counted(a.Completed, "call"))
 	}
 }
 

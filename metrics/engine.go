@@ -62,7 +62,7 @@ func engineRows(s *Summary) (rows [][2]string) {
 
 	if speculation := s.Speculation; speculation != nil {
 		origin := fmt.Sprintf("%s of %s accepted",
-			formatCount(speculation.Accepted), human.Counted(speculation.Drafted, "draft token"))
+			human.Count(speculation.Accepted), human.Counted(speculation.Drafted, "draft token"))
 		if s.Findings.Has("assumed_acceptance") {
 			origin = "the acceptance rate is assumed"
 		} else if s.Findings.Has("acceptance_missing") {

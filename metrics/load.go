@@ -254,7 +254,7 @@ func (l *Load) formatRequested() string {
 	case l.Users != nil:
 		parts = append(parts, human.Counted(*l.Users, "user"))
 	case l.Rate != nil && l.Concurrency != nil:
-		parts = append(parts, fmt.Sprintf("%s %s, max concurrency %s", formatSetRate(*l.Rate), unit, formatCount(*l.Concurrency)))
+		parts = append(parts, fmt.Sprintf("%s %s, max concurrency %s", formatSetRate(*l.Rate), unit, human.Count(*l.Concurrency)))
 	case l.Rate != nil:
 		parts = append(parts, formatSetRate(*l.Rate)+" "+unit)
 	case l.Concurrency != nil && l.countsInRequests():

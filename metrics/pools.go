@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
@@ -165,7 +166,7 @@ func poolTable(s *Summary, width int) []string {
 		if len(s.PerBucket) > 1 {
 			name = p.Bucket + " " + name
 		}
-		t.Add(name, p.Instances, formatCount(p.Requests), formatPercent(p.BusyShare)+" %",
+		t.Add(name, p.Instances, human.Count(p.Requests), formatPercent(p.BusyShare)+" %",
 			formatNumber(p.Queue.P99)+" ms", formatNumber(p.GPUHours))
 	}
 	return t.Lines(width)

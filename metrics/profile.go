@@ -84,7 +84,7 @@ func (p *Profile) loadEndMs(lastMs float64) float64 {
 func (p *Profile) format() string {
 	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %s completed (%s/s), %s cancelled",
 		formatNumber((p.CutOffMs-p.StartMs)/1000), human.Counted(p.Rounds, "round"),
-		human.Counted(p.Sent, "call"), formatCount(p.Completed), formatNumber(p.CallsPerS), formatCount(p.Cancelled))
+		human.Counted(p.Sent, "call"), human.Count(p.Completed), formatNumber(p.CallsPerS), human.Count(p.Cancelled))
 	if p.OvertimeMs > 0 {
 		text += "; " + formatNumber(p.OvertimeMs/1000) + " s were added for tasks to end"
 	}

@@ -20,13 +20,13 @@ func bucketLatencyTable(s *Summary, width int) []string {
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
 		l := &b.Latencies
-		t.Add(b.Name, formatCount(b.Requests), formatCount(b.Completed),
+		t.Add(b.Name, human.Count(b.Requests), human.Count(b.Completed),
 			formatNumber(l.TTFT.Mean), formatNumber(l.TTFT.P99),
 			formatNumber(l.TPOT.Mean),
 			formatNumber(l.E2E.Mean), formatNumber(l.E2E.P99))
 	}
 	if n := s.Accounting.Reasons[Rejected.String()][NoBucket]; n > 0 {
-		t.Add("(no bucket)", formatCount(n), 0, "–", "–", "–", "–", "–")
+		t.Add("(no bucket)", human.Count(n), 0, "–", "–", "–", "–", "–")
 	}
 	return t.Lines(width)
 }

@@ -294,7 +294,7 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 
 	allEnded := s.Failed == 0 && (s.Unfinished == 0 || s.users() > 0) // each user is still in a task when a run ends
 	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%s started: %s completed, %s failed, %s unfinished",
-		formatCount(s.Released), formatCount(s.Completed), formatCount(s.Failed), formatCount(s.Unfinished)))
+		human.Count(s.Released), human.Count(s.Completed), human.Count(s.Failed), human.Count(s.Unfinished)))
 
 	// Prefer the load's task time. Unlike the makespans,
 	// it also covers the tasks that are cut off by the run's start or end.

@@ -46,7 +46,7 @@ func (rep *Report) overviewColumns() []overviewColumn {
 		columns = append(columns, overviewColumn{
 			"lost",
 			mean(func(r *run) float64 { return float64(r.Measured().Lost) }),
-			human.Count,
+			human.Count[float64],
 		})
 	}
 	for _, o := range worstObjectives(rep.runs) {
@@ -65,7 +65,7 @@ func (rep *Report) overviewColumns() []overviewColumn {
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
 		columns = append(columns, overviewColumn{"task time", mean((*run).taskMs), human.Duration})
 	}
-	return append(columns, overviewColumn{"output tok/s", stored(summarykey.OutputThroughput), human.Count})
+	return append(columns, overviewColumn{"output tok/s", stored(summarykey.OutputThroughput), human.Count[float64]})
 }
 
 // overviewTable has a row for each system. It leaves out the metrics that none has.

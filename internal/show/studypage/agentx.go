@@ -63,7 +63,7 @@ func (a *agentXSweep) headline() string {
 // columns returns the columns of the table of trials. inFull adds those that a narrow screen has no room for.
 func (a *agentXSweep) columns(s *study.Sweep, inFull bool) []trialColumn {
 	columns := []trialColumn{
-		{a.throughputKey, a.throughputUnit, human.Count},
+		{a.throughputKey, a.throughputUnit, human.Count[float64]},
 		{summarykey.AgentXOutputPerGPU, "of it output", human.Number},
 		{summarykey.AgentXE2EInteractivity, "E2E interactivity", human.Number},
 		{summarykey.AgentXInteractivity, "interactivity", human.Number},

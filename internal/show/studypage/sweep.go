@@ -276,7 +276,7 @@ func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
 		{hourlyCostColumn, "$/h", func(v float64) string { return human.Fixed(v, 2) }},
 	}
 	columns = append(columns, sloColumns(target, records)...)
-	columns = append(columns, trialColumn{summarykey.OutputThroughput, "output tok/s", human.Count})
+	columns = append(columns, trialColumn{summarykey.OutputThroughput, "output tok/s", human.Count[float64]})
 
 	if target.SLA == nil && !s.Job { // no percentile decides, and the order of a queue mostly moves the mean
 		columns = slices.Insert(columns, 3, trialColumn{summarykey.MeanTTFTMs, "mean TTFT", human.Duration})

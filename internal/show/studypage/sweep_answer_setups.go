@@ -323,11 +323,8 @@ func describeCheapestSetup(noun, costKey string, r study.Record, place study.Pla
 		return "the " + noun + " with " + describeLowestCost(costKey, r) + " is " + place.Name()
 	}
 
-	unit := " GPUs"
-	if r.Number(costKey) == 1 {
-		unit = " GPU"
-	}
-	return "the smallest " + noun + " is " + place.Name() + inParentheses(human.Short(r.Number(costKey))+unit)
+	gpus := r.Number(costKey)
+	return "the smallest " + noun + " is " + place.Name() + inParentheses(human.Short(gpus)+page.Plural(gpus, " GPU"))
 }
 
 // describeLowestCost words the lowest cost with its basis.

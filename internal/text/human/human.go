@@ -46,7 +46,7 @@ func Signed(text string) string {
 }
 
 // Count formats a whole number: 12,031.
-func Count(v float64) string { return Fixed(v, 0) }
+func Count[N int | int32 | int64 | float64](n N) string { return Fixed(float64(n), 0) }
 
 // Decimals returns the number of decimals, at most 6, that shows three significant digits.
 func Decimals(v float64) (n int) {
@@ -173,7 +173,7 @@ func Counted[N int | int32 | int64](n N, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
-	return Count(float64(n)) + " " + noun
+	return Count(n) + " " + noun
 }
 
 // Task returns the noun for a task, which is "request" if each task is a single call.
