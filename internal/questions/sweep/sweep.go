@@ -10,11 +10,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/results/warming"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -243,7 +241,7 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 		}
 	}
 
-	sweep.Job = areJobs(axes, rows, &target)
+	sweep.Job = areJobs(axes, rows)
 	for i := range rows {
 		rows[i].Unreached = isLoadUnreached(axes, rows[i].Trial)
 		if sweep.Job && target.SLA == nil { // the only result of such a job is its end time
@@ -280,20 +278,13 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 	return sweep
 }
 
-// areJobs reports whether all trials that ran are batch jobs. A sweep of the concurrency is a load test instead, unless
-// it runs the same requests at listed values, and they have a deadline.
-func areJobs(axes []string, rows []study.Row, target *study.Target) bool {
-	ran := lists.Filter(rows, func(r study.Row) bool { return r.Status == study.OK })
-	if len(ran) == 0 || slices.ContainsFunc(ran, func(r study.Row) bool { return !r.Load.IsJob() }) {
-		return false
-	}
-
-	isLoadTest := func(r study.Row) bool {
-		return r.Purpose != study.Given ||
-			!target.HasDeadline(r.Load.SingleCalls) ||
-			r.Figure(summarykey.NumRequests) != ran[0].Figure(summarykey.NumRequests)
-	}
-	return !slices.Contains(axes, Concurrency) || !slices.ContainsFunc(ran, isLoadTest)
+// areJobs reports whether all trials that ran are batch jobs. A sweep of the concurrency is a load test instead.
+func areJobs(axes []string, rows []study.Row) bool {
+	isJob := func(r study.Row) bool { return r.Load.IsJob() }
+	isOther := func(r study.Row) bool { return r.Status == study.OK && !isJob(r) }
+	return !slices.Contains(axes, Concurrency) &&
+		slices.ContainsFunc(rows, isJob) &&
+		!slices.ContainsFunc(rows, isOther)
 }
 
 // lacksWindows reports whether trials ran, and none had a window with enough arrivals to be scored.

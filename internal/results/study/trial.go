@@ -489,9 +489,3 @@ func (t *Trial) Pressure(target *Target) (fraction float64) {
 func FiniteOrNil(v float64) *float64 {
 	return optional.Finite(v)
 }
-
-// HasDeadline reports whether the target limits the time of a whole task. The limit on E2E does so only if each task is
-// a single call.
-func (t *Target) HasDeadline(hasSingleCalls bool) bool {
-	return t.SLA != nil && (t.SLA.MakespanMs != nil || (t.SLA.E2EMs != nil && hasSingleCalls))
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 const seedAxis = "seed"
@@ -87,12 +88,17 @@ func loadAxisOf(s *study.Sweep) string {
 	return ""
 }
 
-// bestTrial picks the cheapest trial that passes, at the highest load if that ranks. It returns nil if there is
+// bestTrial picks the cheapest trial that passes, at the highest load if the load varies. It returns nil if there is
 // none. The second result describes that choice.
 func bestTrial(s *study.Sweep, records []study.Record) (best study.Record, how string) {
+	loadAxis := loadAxisOf(s)
+	if loadAxis != "" {
+		how = " at the highest sustainable load"
+	}
+
 	passing := withoutSuperseded(s, lists.Filter(records, meetsSLO))
 	if variesSeed(records) {
-		passing = worstSeeds(s, passing, records, loadAxisOf(s))
+		passing = worstSeeds(s, passing, records, loadAxis)
 	}
 	if len(passing) == 0 {
 		return nil, ""
@@ -104,10 +110,6 @@ func bestTrial(s *study.Sweep, records []study.Record) (best study.Record, how s
 	}
 
 	costKey := costColumn(s, records, passing)
-	if rankingLoadAxis(s, costKey) != "" {
-		how = " at the highest sustainable load"
-	}
-
 	best = cheapestTrial(s, passing, costKey)
 	switch {
 	case math.IsNaN(best.Number(costKey)):
@@ -180,15 +182,6 @@ func hasJobCosts(s *study.Sweep, records []study.Record) bool {
 	return len(ran) > 0 && len(jobs) == len(ran) && !varies(ran, summarykey.NumRequests)
 }
 
-// rankingLoadAxis returns the axis whose highest load wins before any cost counts, or "". The concurrency does not
-// change the work of a job, so its total costs compare across that axis.
-func rankingLoadAxis(s *study.Sweep, costKey string) string {
-	if axis := loadAxisOf(s); axis != concurrencyAxis || costKey != summarykey.USD {
-		return axis
-	}
-	return ""
-}
-
 // isJobToFinish reports whether all trials at one load ran the same job, after which their GPUs are released. Clients
 // with a fixed number of requests and no deadline are instead the benchmark of a service, which is paid by the hour.
 func isJobToFinish(s *study.Sweep, records []study.Record) bool {
@@ -202,16 +195,30 @@ func isJobToFinish(s *study.Sweep, records []study.Record) bool {
 		return false
 	}
 
-	hasDeadline := s.Target.HasDeadline(s.Load == nil || s.Load.SingleCalls)
-
 	// A sweep of loads does not store whether it has clients.
-	return hasDeadline || (loadAxis == "" && !hasFixedClients(s))
+	return hasDeadline(s, records) || (loadAxis == "" && !hasFixedClients(s))
 }
 
-// cheapestTrial ranks trials by their [rankingLoadAxis], then by the cost in costKey, and then by their results. It
+// hasDeadline reports whether the SLO limits the time of a task, and every passing trial has ended within that time.
+// A client's clock starts only when it sends a task, so a job can pass and still outlast the limit.
+func hasDeadline(s *study.Sweep, records []study.Record) bool {
+	sla := cmp.Or(s.Target.SLA, &metrics.SLA{})
+	limitMs := sla.MakespanMs
+	if s.Load == nil || s.Load.SingleCalls {
+		limitMs = cmp.Or(limitMs, sla.E2EMs)
+	}
+	if limitMs == nil {
+		return false
+	}
+
+	endsInTime := func(r study.Record) bool { return r.Number(summarykey.DurationMs) <= *limitMs }
+	return page.All(lists.Filter(records, meetsSLO), endsInTime)
+}
+
+// cheapestTrial ranks trials by their load if that varies, then by the cost in costKey, and then by their results. It
 // returns the first.
 func cheapestTrial(s *study.Sweep, passing []study.Record, costKey string) study.Record {
-	loadAxis := rankingLoadAxis(s, costKey)
+	loadAxis := loadAxisOf(s)
 	return slices.MinFunc(passing, func(a, b study.Record) int {
 		return cmp.Or(
 			cmp.Compare(b.Number(loadAxis), a.Number(loadAxis)),

@@ -26,10 +26,8 @@ func kneesAnswer(s *study.Sweep, records []study.Record) (answer sweepAnswer) {
 		return setupsAnswer(s, withoutSuperseded(s, records))
 	default:
 		answer.headline = describeKnees(s, records, passing, len(knees))
-		answer.addDetails(describeSetupsWithoutKnee(s, knees))
+		answer.addDetails(describeSetupsWithoutKnee(s, knees), describeChoice(s, records))
 	}
-
-	answer.addChoice(s, records)
 
 	if len(knees) < len(s.Knees) {
 		answer.addDetails("That is the result with the worst seed.")

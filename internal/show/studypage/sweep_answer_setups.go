@@ -29,7 +29,12 @@ func setupsAnswer(s *study.Sweep, records []study.Record) (answer sweepAnswer) {
 		answer = spreadAnswer(s, started)
 	}
 
-	answer.addChoice(s, records)
+	if costs := describeJobCosts(s, records); costs != "" {
+		answer = sweepAnswer{headline: costs, details: slices.Insert(answer.details, 0, answer.headline+".")}
+	} else {
+		answer.addDetails(describeChoice(s, records))
+	}
+
 	if variesSeed(records) && len(passing) > 0 {
 		answer.addDetails("The seed varies, so the differences are partly chance.")
 		if best, _ := bestTrial(s, records); best == nil {
@@ -40,15 +45,6 @@ func setupsAnswer(s *study.Sweep, records []study.Record) (answer sweepAnswer) {
 		answer.addDetails("There is no verdict on " + human.Counted(numOpen, trialNoun(s, records)) + ".")
 	}
 	return answer
-}
-
-// addChoice says by what the best trial wins. If that is the total cost of a job, it becomes the headline.
-func (a *sweepAnswer) addChoice(s *study.Sweep, records []study.Record) {
-	if costs := describeJobCosts(s, records); costs != "" {
-		a.headline, a.details = costs, slices.Insert(a.details, 0, a.headline+".")
-	} else {
-		a.addDetails(describeChoice(s, records))
-	}
 }
 
 // lacksVerdict is false for a refused trial, which cannot meet any target.
@@ -218,22 +214,17 @@ func describeSpread(s *study.Sweep, started []study.Record) string {
 	return opening + "lowest " + describe(best) + " and highest " + describe(worst)
 }
 
-// rivalsOfBest returns the best trial, and all that pass at its load, if that ranks. Both are nil if the seed varies.
+// rivalsOfBest returns the best trial, and all that pass at its load. Both are nil if the seed varies.
 func rivalsOfBest(s *study.Sweep, records []study.Record) (best study.Record, rivals []study.Record) {
 	best, _ = bestTrial(s, records)
 	if best == nil || variesSeed(records) {
 		return nil, nil
 	}
 
-	passing := withoutSuperseded(s, lists.Filter(records, meetsSLO))
-	if rankingLoadAxis(s, costColumn(s, records, passing)) != "" {
-		passing = atLoadOf(s, passing, best)
-	}
-
 	// A search has a short and a longer run of one setup. The best stands for both.
 	names := map[string]bool{recordName(s.Axes, best): true}
 	rivals = []study.Record{best}
-	for _, r := range slices.Backward(passing) {
+	for _, r := range slices.Backward(atLoadOf(s, withoutSuperseded(s, lists.Filter(records, meetsSLO)), best)) {
 		if name := recordName(s.Axes, r); !names[name] {
 			names[name] = true
 			rivals = append(rivals, r)
@@ -245,7 +236,7 @@ func rivalsOfBest(s *study.Sweep, records []study.Record) (best study.Record, ri
 // describeJobCosts compares the total costs of a job, if they rank several passing setups. Otherwise it returns "".
 func describeJobCosts(s *study.Sweep, records []study.Record) string {
 	best, rivals := rivalsOfBest(s, records)
-	if len(rivals) < 2 || costColumn(s, records, rivals) != summarykey.USD || varies(records, rankingLoadAxis(s, summarykey.USD)) {
+	if len(rivals) < 2 || costColumn(s, records, rivals) != summarykey.USD || varies(records, loadAxisOf(s)) {
 		return ""
 	}
 

@@ -288,6 +288,18 @@ func TestAJobIsRankedByItsTotalCostOnlyIfItIsToBeFinished(t *testing.T) {
 			wantBit:  "The whole job costs least on fast",
 		},
 		{
+			name:     "a limit that a passing job outlasts is no deadline",
+			sweep:    study.Sweep{Job: true, Load: clients, Target: study.Target{SLA: &metrics.SLA{E2EMs: new(3599999.0)}}},
+			wantBest: "slow",
+			wantBit:  "per hour",
+		},
+		{
+			name:     "a deadline of tasks that is just kept",
+			sweep:    study.Sweep{Job: true, Load: clients, Target: study.Target{SLA: &metrics.SLA{MakespanMs: new(3.6e6)}}},
+			wantBest: "fast",
+			wantBit:  "The whole job costs least on fast",
+		},
+		{
 			name:     "clients without one",
 			sweep:    study.Sweep{Job: true, Load: clients, Target: ttftWithinOneSecond},
 			wantBest: "slow",
@@ -323,7 +335,7 @@ func TestAJobIsRankedByItsTotalCostOnlyIfItIsToBeFinished(t *testing.T) {
 	}
 }
 
-func TestAJobWithADeadlineIsRankedByItsTotalCostAcrossConcurrencies(t *testing.T) {
+func TestALoadTestShowsItsTotalCostsButIsRankedByItsLoad(t *testing.T) {
 	const trials = `
 		latency.gpu arrival.concurrency meets attainment duration_ms usd_per_hour usd num_requests
 		slow        16                  true  1          7200000     1            2   100
@@ -337,22 +349,20 @@ func TestAJobWithADeadlineIsRankedByItsTotalCostAcrossConcurrencies(t *testing.T
 		name              string
 		target            study.Target
 		job               *study.Job
-		isJob             bool
 		lastNumRequests   string
 		wantBest, wantBit string
 		showsCost         bool
 	}{
 		{
-			name:      "a deadline",
+			name:      "a limit on E2E",
 			target:    deadline,
 			job:       job,
-			isJob:     true,
-			wantBest:  "fast 16",
-			wantBit:   "The whole job costs least on fast at concurrency 16 ($0.50) and most on slow at concurrency 16 ($2.00).",
+			wantBest:  "slow 64",
+			wantBit:   "per hour ($1.00) is slow, but the whole job costs least on fast at concurrency 64 ($0.60).",
 			showsCost: true,
 		},
 		{
-			name:      "no deadline",
+			name:      "a limit on TTFT",
 			target:    ttftWithinOneSecond,
 			job:       job,
 			wantBest:  "slow 64",
@@ -362,7 +372,7 @@ func TestAJobWithADeadlineIsRankedByItsTotalCostAcrossConcurrencies(t *testing.T
 		{name: "unequal work", target: deadline, job: job, lastNumRequests: "400", wantBest: "slow 64"},
 		{name: "a steady load", target: deadline, wantBest: "slow 64"},
 	} {
-		s := &study.Sweep{Axes: []string{tunable.GPU, concurrencyAxis}, Target: c.target, Job: c.isJob}
+		s := &study.Sweep{Axes: []string{tunable.GPU, concurrencyAxis}, Target: c.target}
 		s.Knees = []study.Knee{{Labels: []string{"slow"}, Meets: new(64.0)}, {Labels: []string{"fast"}, Meets: new(64.0)}}
 		records := recordsOf(trials)
 		records[3][summarykey.NumRequests] = cmp.Or(c.lastNumRequests, "100")
