@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -127,17 +128,24 @@ func NoFleetVerdict(r *study.Recommendation) string {
 	return text
 }
 
-// noStartHeadline gives the first sentence of the last exclusion, which has the widest layout. It passes over reasons that
-// name a flag.
+// noStartHeadline gives the first sentence of the reason that excludes most configurations. Among equals that is the
+// last, which has the widest layout. It passes over reasons that name a flag.
 func noStartHeadline(s *study.Search) string {
 	text := "No fleet that was searched can start on at most " + human.Counted(s.MaxGPUs, "GPU")
-	for _, excluded := range slices.Backward(s.Excluded) {
-		if excluded.Advice.Text == "" {
-			reason, _, _ := strings.Cut(excluded.Reason, ". ")
-			return text + ", because " + strings.TrimSuffix(reason, ".")
-		}
+	causes := lists.Filter(s.Excluded, func(e study.Exclusion) bool { return e.Advice.Text == "" })
+	if len(causes) == 0 {
+		return text
 	}
-	return text
+
+	slices.Reverse(causes)
+	commonest := slices.MaxFunc(causes, func(a, b study.Exclusion) int { return cmp.Compare(a.Shapes, b.Shapes) })
+	reason, _, _ := strings.Cut(commonest.Reason, ". ")
+	reason = strings.TrimSuffix(reason, ".")
+
+	if len(causes) > 1 {
+		return text + ": for example, " + reason
+	}
+	return text + ", because " + reason
 }
 
 // describeClosestMiss says by which figure the closest fleet misses the SLO. It may return "".

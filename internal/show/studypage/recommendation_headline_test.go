@@ -102,6 +102,27 @@ func TestTheFirstLineOfARecommendationIsTheSameEverywhere(t *testing.T) {
 					{Reason: "TP4 exceeds --max-gpus", Advice: advice.On("", "--max-gpus")},
 				}
 			},
+			want: "No fleet that was searched can start on at most 2 GPUs: for example, with TP2, m needs 45 GB",
+		},
+		{
+			name: "a rare reason comes last",
+			change: func(r *study.Recommendation) {
+				r.Best = nil
+				r.Search.Shapes = 0
+				r.Search.Excluded = []study.Exclusion{
+					{Reason: "with TP2, m needs 45 GB", Shapes: 18},
+					{Reason: "with TP8 PP4, vLLM refuses a decode pool", Shapes: 1},
+				}
+			},
+			want: "No fleet that was searched can start on at most 2 GPUs: for example, with TP2, m needs 45 GB",
+		},
+		{
+			name: "one reason excludes all",
+			change: func(r *study.Recommendation) {
+				r.Best = nil
+				r.Search.Shapes = 0
+				r.Search.Excluded = []study.Exclusion{{Reason: "with TP2, m needs 45 GB.", Shapes: 18}}
+			},
 			want: "No fleet that was searched can start on at most 2 GPUs, because with TP2, m needs 45 GB",
 		},
 	} {
