@@ -261,6 +261,9 @@ func sizeSensitivityRows(r *study.Recommendation) (rows []sensitivityRow) {
 		if harder.GPUs != nil {
 			outcome = "You need " + human.Counted(int(*harder.GPUs), "GPU") + withChanges(harder.Changes)
 		}
+		if len(comparedGPUs(r)) > 1 { // a case is sized only on the answer's type
+			outcome = "With this GPU type, " + lowerFirst(outcome)
+		}
 		rows = append(rows, sensitivityRow{"caveat", outcome + " " + harder.Text})
 	}
 

@@ -33,6 +33,9 @@ func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 		{"caveat", "You need only 2 GPUs with one pool if e"},
 	})
 
+	r.Comparisons = []study.Comparison{{GPU: "h100"}, {GPU: "h200"}}
+	expect.Equal(t, "among GPU types", fleetSensitivityRows(r)[0].text, "With this GPU type, you need 50 GPUs if b")
+
 	r.MaxLoad = new(10.0)
 	r.Maximized = "arrival.users"
 	expect.Equal(t, "for the highest load", fleetSensitivityRows(r), []sensitivityRow{
