@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
@@ -188,6 +189,28 @@ func TestTheShortSearchRowSaysThatTPWasNotSearched(t *testing.T) {
 
 		expect.Equal(t, axis, says, want)
 	}
+}
+
+func TestTheAdviceToSearchTPKeepsTheLayoutThatFits(t *testing.T) {
+	found := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Search: study.Search{NotSearched: []string{"layout"}}}
+	found.Best.Deployments[0].TensorParallel = 16
+
+	wantAll(t, wordsOnScreen(t, AnswerScreen{}, found), "(add --also tp=1,2,4,8,16)")
+}
+
+func TestTheTableOfGPUsKeepsOneLineForEachType(t *testing.T) {
+	found := &study.Recommendation{Best: fleetOf(t, `{}`, "")}
+	found.Comparisons = []study.Comparison{
+		{GPU: "rtx-pro-6000", Pools: study.OnePool, MaxGPUs: 128},
+		{GPU: "rtx-pro-6000", Pools: study.SplitPools, MaxGPUs: 128},
+		{GPU: "h200", Pools: study.OnePool, Fleet: found.Best},
+		{GPU: "h200", Pools: study.SplitPools, MaxGPUs: 128},
+	}
+
+	var text strings.Builder
+	mustSucceed(t, page.WriteText(&text, []page.Table{comparisonTable(found)}, false))
+
+	expect.Equal(t, "a heading and two rows in\n"+text.String(), strings.Count(text.String(), "\n"), 3)
 }
 
 func TestOneGPUOfOneTypeNeedsNoProof(t *testing.T) {

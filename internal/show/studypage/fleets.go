@@ -238,7 +238,7 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	case c.MaxGPUs == 0:
 		return "cannot run"
 	}
-	return noneFound(c.MaxGPUs)
+	return "none found (at most " + human.Counted(c.MaxGPUs, "GPU") + ")" // two such cells must fit on a line
 }
 
 // noneFound claims no more than a search without a proof knows.

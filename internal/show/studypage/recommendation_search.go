@@ -3,6 +3,7 @@ package studypage
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -70,7 +71,15 @@ func describeUnsearchedTP(r *study.Recommendation, medium outputMedium) string {
 	if !slices.Contains(r.Search.NotSearched, tunable.TensorParallel) && !slices.Contains(r.Search.NotSearched, "layout") {
 		return ""
 	}
-	return "TP was not searched" + medium.hint(" (add --also tp=1,2,4,8)")
+
+	// The flag replaces the layout that fitted, so its list must still have that.
+	sizes := []string{"1", "2", "4", "8"}
+	if r.Best != nil {
+		for _, d := range r.Best.Deployments {
+			sizes = page.AppendNew(sizes, strconv.Itoa(d.TensorParallel))
+		}
+	}
+	return "TP was not searched" + medium.hint(" (add --also tp="+strings.Join(sizes, ",")+")")
 }
 
 // describeUntried names what the search did not try, and what may therefore be cheaper.
