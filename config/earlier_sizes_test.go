@@ -200,6 +200,24 @@ func TestAnEarlierRunKeepsItsExpertsUntilItsServersChange(t *testing.T) {
 	}
 }
 
+func TestOnlyAnEarlierCorrectionIsSaidToKeepItsExperts(t *testing.T) {
+	const server = "vllm serve Qwen/Qwen3-30B-A3B-GPTQ-Int4 --max-model-len 4096"
+
+	for revision, wantEarlier := range map[int]bool{1: true, 2: false} {
+		base := baseFrom(t, recipeSources("rtx-4090", server))
+		card := NeutralCorrection(lastPool(t, base))
+		card.Revision = revision
+		expect.NoError(t, base.StoreIn(card))
+		path := writeJSON(t, "mine.json", card, strings.NewReplacer())
+
+		loaded := loadRecipe(t, recipeSources("rtx-4090", server, "latency.model=fitted", "latency.path="+path))
+
+		derivations := strings.Join(loaded.Derivations(), " ")
+		expect.Equal(t, "earlier times", loaded.Plan().Pools[0].TimedServer().EarlierExperts, wantEarlier)
+		expect.Equal(t, "is explained", strings.Contains(derivations, "4-bit experts"), wantEarlier)
+	}
+}
+
 func TestAnEarlierCorrectionDoesNotCountTheSlotTwice(t *testing.T) {
 	const server = "vllm serve Qwen/Qwen3-8B"
 	// The L40S has a network card of 400 Gbit/s in the catalogue, and a slot of PCIe 4.0 x16.
