@@ -83,8 +83,13 @@ func (s *Summary) describeLatencies() string {
 func (s *Summary) describeOverload() string {
 	const closeFraction = 0.9
 	arriving, completed := s.arrivalRate(), s.shownRates().RequestRate
+	hasDistinctRates := completed < closeFraction*arriving && !s.includesRampDown()
+
 	switch {
-	case completed < closeFraction*arriving && !s.Findings.Has("short_window"):
+	case hasDistinctRates && s.Load.SlotWaitMs > 0 && s.Load.Concurrency != nil:
+		return fmt.Sprintf("the load is %s, but at concurrency %s it completes only %s",
+			formatRate(arriving), human.Count(*s.Load.Concurrency), formatRate(completed))
+	case hasDistinctRates:
 		return fmt.Sprintf("the load is %s, but it completes only %s", formatRate(arriving), formatRate(completed))
 	case s.Queue != nil && s.Load != nil && s.Load.SlotWaitMs > 0:
 		return "requests queue for " + human.Duration(s.Queue.WaitMs) + " on average, including the wait at the concurrency limit"
@@ -98,29 +103,38 @@ func (s *Summary) describeOverload() string {
 	return s.describeLatencies()
 }
 
+// includesRampDown reports whether over a tenth of the measured time lies after the last arrival. A few long answers can
+// stretch that time, so the throughput then says little about the load or the capacity. s.Load must not be nil.
+func (s *Summary) includesRampDown() bool {
+	m := &s.Measured
+	rampDownMs := m.EndMs - float64(1000*s.Load.SpanS)
+	return 10*rampDownMs > m.EndMs-m.StartMs
+}
+
 // setsRate reports whether requests arrive at their own times, however fast they are answered. l may be nil.
 func (l *Load) setsRate() bool {
 	return l != nil && l.Users == nil && l.Concurrency == nil && l.SpanS > 0
 }
 
-// arrivalRate returns the requests per second that arrived during the measurement, or 0 if the load does not say.
+// arrivalRate returns the requests per second that arrived, or 0 if the load does not say. It is 0 too for a window
+// that ends with the arrivals of a log or before, whose rate may differ from the log's mean.
 func (s *Summary) arrivalRate() float64 {
 	switch l := s.Load; {
 	case l == nil || !l.countsInRequests():
 		return 0
 	case l.Rate != nil:
 		return *l.Rate
-	case l.setsRate() && !s.Measured.Windowed:
+	case l.setsRate() && (!s.Measured.Windowed || s.includesRampDown()):
 		return float64(l.Tasks) / l.SpanS
 	}
 	return 0
 }
 
-// sustainedRate returns the requests per second of a fleet that is not overloaded. A rate that the user set comes first,
-// because the throughput of a short run includes the time after the last arrival.
+// sustainedRate returns the requests per second of a fleet that is not overloaded. The rate of the arrivals comes first,
+// because the throughput may include the time after the last of them.
 func (s *Summary) sustainedRate() float64 {
-	if s.Load.hasUncappedRate() && s.Load.countsInRequests() {
-		return *s.Load.Rate
+	if arriving := s.arrivalRate(); arriving > 0 && s.Load.Concurrency == nil {
+		return arriving
 	}
 	return s.shownRates().RequestRate
 }

@@ -43,6 +43,11 @@ func TestAnOverloadIsShownByItsRatesUnlessTheyAreClose(t *testing.T) {
 		{name: "a window of a log", load: Load{Tasks: 10, SpanS: 5, SingleCalls: true}, windowed: true, want: "for up to 9.00 s."},
 		{name: "a rate of tasks", load: Load{Rate: new(1.0)}, want: "requests queue for up to 9.00 s."},
 		{name: "a limit on clients", load: Load{SlotWaitMs: 1}, queue: queue, want: "including the wait at the concurrency limit."},
+		{
+			name: "a rate behind a limit on clients",
+			load: Load{Rate: new(1.0), SingleCalls: true, Concurrency: new(8), SlotWaitMs: 1},
+			want: "but at concurrency 8 it completes only 0.5 requests/s.",
+		},
 		{name: "close rates", load: Load{Rate: new(0.55), SingleCalls: true}, queue: queue, want: "queue for 3.00 s on average."},
 	} {
 		s := summaryOfTenRequests()
@@ -58,11 +63,14 @@ func TestAnOverloadIsShownByItsRatesUnlessTheyAreClose(t *testing.T) {
 func TestARateThatIncludesTheRampDownIsNoCapacity(t *testing.T) {
 	s := summaryOfTenRequests()
 	s.Saturation.State = new(true)
-	s.Load = &Load{Rate: new(2.0), SingleCalls: true}
-	s.Findings.Add("short_window", "The figures include the ramp-down.")
+	s.Measured.StartMs, s.Measured.EndMs = 10_000, 20_000
+	s.Load = &Load{Rate: new(2.0), SingleCalls: true, SpanS: 18.9}
 
 	expect.Equal(t, "headline", s.Headline(), "The fleet is overloaded: it cannot sustain 2 requests/s; "+
 		"so far, median TTFT is 50.0 ms (p99 200 ms), and median TPOT is 20.0 ms.")
+
+	s.Load.SpanS = 19
+	expect.Says(t, "a short ramp-down", s.Headline(), "completes only 0.5 requests/s")
 }
 
 func TestAnOverloadWithoutLongWaitsNamesItsRate(t *testing.T) {
@@ -86,6 +94,22 @@ func TestAFleetKeepsUpWithTheRateThatWasSet(t *testing.T) {
 
 	s.Load.SingleCalls = false
 	expect.Says(t, "a rate of tasks", s.Headline(), "keeps up with 0.5 requests/s")
+}
+
+func TestAFleetKeepsUpWithTheRateOfALogsArrivals(t *testing.T) {
+	s := summaryOfTenRequests()
+	s.Saturation.State = new(false)
+	s.Expected = &Expected{}
+	s.Measured.EndMs = 20_000
+
+	s.Load = &Load{Tasks: 10, SpanS: 5, SingleCalls: true}
+	expect.Says(t, "the whole log", s.Headline(), "keeps up with 2 requests/s")
+
+	s.Measured.Windowed, s.Measured.StartMs = true, 1000
+	expect.Says(t, "after a warm-up", s.Headline(), "keeps up with 2 requests/s")
+
+	s.Load.SpanS = 20
+	expect.Says(t, "a window without a ramp-down", s.Headline(), "keeps up with 0.5 requests/s")
 }
 
 func TestTheHeadlineNamesOnlyLatenciesThatWereMeasured(t *testing.T) {

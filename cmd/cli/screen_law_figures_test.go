@@ -96,7 +96,7 @@ var figureMeanings = []figureMeaning{
 	{verbs: "simulate replay", words: `queue for up to #ms`, paths: []string{"per_bucket.#.worst_period.longest_wait_ms"}},
 	{verbs: "simulate replay", words: `the load is # requests?/s`, derive: arrivalRates, isContext: true},
 	{verbs: "simulate replay", words: `completes only # requests?/s`, paths: throughputPaths("request_throughput_rps")},
-	{verbs: "simulate replay", words: `# requests?/s`, paths: append(throughputPaths("request_throughput_rps"), "load.rate")},
+	{verbs: "simulate replay", words: `# requests?/s`, paths: append(throughputPaths("request_throughput_rps"), "load.rate"), derive: arrivalRates},
 	{verbs: "simulate replay", words: `throughput.* is # tok/s`, paths: throughputPaths("output_throughput_tok_s")},
 	{verbs: "simulate replay", words: `#% in the log`, paths: []string{"logged.attainment.measured"}},
 	{verbs: "simulate replay", words: `(TTFT|E2E) [^(]*\((p99) #ms`, paths: []string{"${2}_${1}_ms"}},
