@@ -161,14 +161,19 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 }
 
 // describeExceededLimits returns a sentence that says which of several limits for all requests are exceeded, at the
-// highest stored percentile that the required attainment covers. It is "" if none is, or if classes have their own.
+// highest stored percentile that the required attainment covers. It is "" if none is, if classes have their own, or if
+// half of the misses are requests that were lost or cut short.
 func (s *Summary) describeExceededLimits() string {
 	sla, l := &s.Goodput.SLA, &s.Latencies
 	level := len(percentileLevels) - 1
 	for level >= 0 && percentileLevels[level]/100 > sla.Share() {
 		level--
 	}
-	if level < 0 || sla.OwnTargets() != nil {
+
+	m := &s.Measured
+	numIncomplete := m.Lost + m.Clipped
+	incompleteDecide := numIncomplete > 0 && 2*numIncomplete >= m.Calls-m.Good
+	if level < 0 || sla.OwnTargets() != nil || incompleteDecide {
 		return ""
 	}
 

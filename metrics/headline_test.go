@@ -30,3 +30,20 @@ func TestAMissedSLONamesTheLimitsThatItsPercentilesExceed(t *testing.T) {
 		expect.Equal(t, got, got[len(got)-len(c.want):], c.want)
 	}
 }
+
+func TestAMissedSLOBlamesNoLimitIfHalfOfTheMissesAreIncomplete(t *testing.T) {
+	for _, c := range []struct {
+		measured  Measurement
+		wantLimit bool
+	}{
+		{measured: Measurement{Calls: 10, Good: 6, Lost: 1}, wantLimit: true},
+		{measured: Measurement{Calls: 10, Good: 6, Lost: 2}},
+		{measured: Measurement{Calls: 10, Good: 6, Lost: 1, Clipped: 1}},
+	} {
+		s := summaryOfTenRequests()
+		s.Goodput = &Goodput{SLA: SLA{TTFTMs: new(60.0), ITLMs: new(100.0)}}
+		s.Measured = c.measured
+
+		expect.Equal(t, "names a limit", s.describeExceededLimits() != "", c.wantLimit)
+	}
+}
