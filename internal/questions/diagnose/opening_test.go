@@ -75,6 +75,16 @@ func TestFurtherCausesAreListedWithTheirShares(t *testing.T) {
 	expect.Says(t, "paragraph", d.furtherCausesSentence(), "38 % because b; 20 % because c.")
 }
 
+func TestTheTableShowsNoTailOfClassesWithTheirOwnLimits(t *testing.T) {
+	d := tooSmallFleet(2)
+	d.Attain = 0.99
+	d.Target = &metrics.SLA{Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(300.0)}}}
+
+	table := d.table("one change", []*Change{{}})
+
+	expect.Equal(t, "column", table.Head[2], "p50 TTFT")
+}
+
 func TestTheTableShowsThePercentileThatTheSLOLimits(t *testing.T) {
 	change := &Change{Outcome: outcomeOf([]byte(`{"median_ttft_ms": 100, "p90_ttft_ms": 300, "p99_ttft_ms": 900}`))}
 	for attain, want := range map[float64]string{0.99: "p99 TTFT 900 ms", 0.92: "p90 TTFT 300 ms", 0.5: "p50 TTFT 100 ms"} {

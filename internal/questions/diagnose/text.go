@@ -54,9 +54,10 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		unchanged = d.unchangedTrial
 	}
 
-	// The column of objectives has their statistics. Limits for each request bound the percentile of the attainment.
+	// The column of objectives has their statistics. Limits for each request bound the percentile of the attainment,
+	// unless classes have their own, since the columns pool all classes.
 	target := &study.Target{SLA: d.Target, Attain: d.Attain}
-	if d.Target.OnlyObjectives() {
+	if d.Target.OnlyObjectives() || d.Target.OwnTargets() != nil {
 		target = medianTarget()
 	}
 	table := newTable(heading, unchanged, changes, target)

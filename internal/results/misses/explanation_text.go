@@ -98,7 +98,7 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 	case SlowTransfer:
 		return p.their + " KV cache" + where + " moved too slowly from the prefill to the decode instance"
 	case Alone:
-		return p.theyAre + " too slow even on an idle instance" + where + ", so only faster instances help"
+		return p.theyAre + " too slow even on an idle instance" + where + ", so more instances do not help"
 	case Fault:
 		return diag.faultText(where)
 	case Trigger:
