@@ -3,6 +3,7 @@ package studypage
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -114,7 +115,12 @@ func throughputAnswer(s *study.Sweep, records []study.Record) sweepAnswer {
 			headline += " (" + tpot.valueIn(lowest) + " " + placeOf(s, []string{loadAxis}, lowest).Where() + ")"
 		}
 	}
-	return sweepAnswer{headline: headline}
+
+	answer := sweepAnswer{headline: headline}
+	if best, _ := bestTrial(s, records); !maps.Equal(best, peak) {
+		answer.addDetails(describeChoice(s, records))
+	}
+	return answer
 }
 
 // peakTrial is the [fastestTrial] among those that started and reached their load, or else among all that started. On a

@@ -237,6 +237,39 @@ func TestASetupThatLostRequestsWinsNoRanking(t *testing.T) {
 		"Mean TTFT is lowest on a (50.0 ms, 350 requests not completed) and highest on b (60.0 ms, 300 requests not completed).")
 }
 
+func TestRequestsThatThePlannedEndCutsOffAreNotLost(t *testing.T) {
+	overload := metrics.Finding{Code: "overload"}
+
+	for name, c := range map[string]struct {
+		findings metrics.Findings
+		want     float64
+	}{
+		"cut off":     {findings: metrics.Findings{overload}},
+		"rejected":    {findings: metrics.Findings{overload, {Code: "rejected"}}, want: 60},
+		"failed":      {findings: metrics.Findings{{Code: "not_completed"}}, want: 60},
+		"no findings": {want: 60},
+	} {
+		record := study.Record{summarykey.NumRequests: "800", completedColumn: "740"}
+
+		attachSigns(record, c.findings, nil)
+
+		expect.Equal(t, name, lostRequests(record), c.want)
+	}
+}
+
+func TestAPeakOfThroughputSaysWhyAnotherSetupIsKept(t *testing.T) {
+	records := recordsOf(`
+		latency.gpu arrival.concurrency meets output_throughput_tok_s usd_per_hour
+		fast        8                   true  1000                    2.5
+		fast        64                  true  3000                    2.5
+		slow        8                   true  300                     1
+		slow        64                  true  900                     1`)
+	s := &study.Sweep{Axes: []string{tunable.GPU, concurrencyAxis}}
+
+	expectAnswer(t, "answer", s, records, "Output throughput is highest on fast at concurrency 64: 3,000 tok/s. "+
+		"At concurrency 64, the setup with the lowest cost per hour ($1.00) is slow.")
+}
+
 func TestAListOfSetupsHasCommasOnlyBetweenThem(t *testing.T) {
 	records := recordsOf(`
 		latency.gpu cluster.num_instances meets attainment p99_ttft_ms

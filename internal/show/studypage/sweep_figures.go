@@ -172,7 +172,10 @@ func describeFailure(s *study.Sweep, r study.Record) string {
 // failsByLosses reports whether a trial fails, and has not completed all its requests.
 func failsByLosses(r study.Record) bool { return r["meets"] == "false" && lostRequests(r) > 0 }
 
-// lostRequests is NaN if the trial has no counts.
+// lostRequests is 0 if only the planned end of the run has cut requests off, and NaN if the trial has no counts.
 func lostRequests(r study.Record) float64 {
+	if r[noLossColumn] != "" {
+		return 0
+	}
 	return r.Number(summarykey.NumRequests) - r.Number(completedColumn)
 }

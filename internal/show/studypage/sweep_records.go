@@ -17,6 +17,8 @@ const (
 	hourlyCostColumn = "usd_per_hour"
 	// strainedColumn is not in results.csv. It is set in the record of a trial that was overloaded, if only at times.
 	strainedColumn = "strained"
+	// Nor is noLossColumn. It is set if a trial has findings, and none of them reports lost requests.
+	noLossColumn = "no_loss"
 )
 
 // SweepRecords returns the rows of a sweep with the metrics that [SweepScreen] shows.
@@ -38,10 +40,13 @@ func SweepRecords(s *study.Sweep) []study.Record {
 	return records
 }
 
-// attachSigns gives a record the signs of strain and of warming up, which results.csv lacks.
+// attachSigns gives a record the signs of strain, of losses and of warming up, which results.csv lacks.
 func attachSigns(r study.Record, findings metrics.Findings, warming *metrics.Warming) {
 	if slices.ContainsFunc(findings, slo.DescribesStrain) {
 		r[strainedColumn] = "true"
+	}
+	if len(findings) > 0 && !findings.Has("rejected") && !findings.Has("not_completed") {
+		r[noLossColumn] = "true"
 	}
 	if warming != nil {
 		text, _ := json.Marshal(warming) // its numbers are finite
