@@ -226,9 +226,16 @@ func (s *Scope) NotSearched() []string {
 	if !varies(tunable.Router) && len(s.openRouters(s.Fixed)) < 2 {
 		names = append(names, s.routerGrid(s.Fixed).Names()...)
 	}
-	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.Fixed.Fixes(tunable.TensorParallel) {
+
+	tpKeys := []string{
+		tunable.TensorParallel,
+		tunable.PoolKey(PrefillSection, tunable.TensorParallel),
+		tunable.PoolKey(DecodeSection, tunable.TensorParallel),
+	}
+	if !varies(tpKeys...) && !varies(tunable.DataParallel) && !slices.ContainsFunc(tpKeys, s.Fixed.Fixes) {
 		names = append(names, s.layoutGrid(s.Fixed, metrics.Aggregated).Names()...)
 	}
+
 	names = append(names,
 		slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool { return varies(key) })...)
 	if !varies(PrefillSection) && maySplit(s.Fixed) {

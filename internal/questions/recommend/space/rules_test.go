@@ -323,6 +323,22 @@ func TestABorderGivesAStrictFleetAndAnAdvisoryScoredOne(t *testing.T) {
 	}
 }
 
+func TestTheTPOfThePoolsCountsAsSearchedOrGiven(t *testing.T) {
+	decodeTP := tunable.PoolKey(DecodeSection, tunable.TensorParallel)
+	pools := strings.Fields(smallModel + " cluster.prefill.num_instances=1 cluster.decode.num_instances=1")
+
+	for name, args := range map[string]questionArgs{
+		"varied": {set: pools, vary: []string{decodeTP + "=1,2"}},
+		"given":  {set: append(pools, decodeTP+"=2"), vary: []string{"seed=1"}},
+	} {
+		args.trace = writeSparseLog(t)
+
+		notSearched := args.buildSpace(t).scope.NotSearched()
+
+		expect.Equal(t, name, slices.Contains(notSearched, tunable.TensorParallel), false)
+	}
+}
+
 func TestTheUsersAxesReplaceTheDefaultOnes(t *testing.T) {
 	for argument, want := range map[string][]string{
 		"seed=1":                      {tunable.Router, tunable.TensorParallel, budgetKey, PoolsAxis},
