@@ -108,6 +108,15 @@ func TestBesideAnAutoscalerTheHeadroomNamesTheFixedFleet(t *testing.T) {
 	}
 }
 
+func TestBesideAnAutoscalerTheCostOfATokenNamesTheFixedFleet(t *testing.T) {
+	fixed := &study.Fleet{}
+	fixed.USDPerHour, fixed.USDPerMillion = new(3.2), new(43.0)
+
+	cost := tokenCost(&study.Recommendation{Best: fixed, Autoscaler: &study.Autoscaler{}})
+
+	expect.Says(t, "cost", cost, "per million output tokens for the fixed fleet")
+}
+
 func TestTodaysAutoscalerIsNotSaidToMeetTheSLOIfASeedMisses(t *testing.T) {
 	r := &study.Recommendation{
 		Best:       &study.Fleet{GPUs: 2},

@@ -51,12 +51,8 @@ func poolsOf(f *study.Fleet) string {
 	return joinAll(parts, "and")
 }
 
-// poolsInCell is [poolsOf] for a column whose heading names the pools. Several pools read "3 × TP2 + 1 × TP4".
+// poolsInCell is [poolsOf] for a column whose heading names the pools. It is short: "3 × TP2 + 1 × TP4".
 func poolsInCell(f *study.Fleet) string {
-	if len(f.Deployments) == 1 {
-		return poolsOf(f)
-	}
-
 	var parts []string
 	for _, d := range f.Deployments {
 		parts = append(parts, fmt.Sprintf("%d × %s", d.Instances, d.Layout))

@@ -74,7 +74,7 @@ func (sel *Selection) explainByIdleRun(ctx context.Context, answer *study.Recomm
 
 	// The answer's first line quotes the first sentence.
 	answer.Findings.Add("target_out_of_reach",
-		"Even with one %s at a time on the best layout, %s. Every layout that was searched misses the SLO when idle%s.%s Relax the limit, or try %s.",
+		"Even with one %s at a time on the best layout that was tried, %s. Every layout that was searched misses the SLO when idle%s.%s Relax the limit, or try %s.",
 		unit, miss, consequence, best, remedies)
 	answer.DecodesTooSlowly = metric == "tpot" || metric == "itl"
 	return nil
