@@ -39,9 +39,11 @@ func (s *Summary) answerWithoutSLO() string {
 		clause = human.Join(": ", "the fleet is overloaded"+atPeak, s.describeOverload())
 	case strain == Peaked, strain == Batched:
 		clause = human.Join(": ", "some requests waited long in a queue"+atPeak, latencies)
+	case s.Saturation.State != nil && hasHeadroom && s.sustainedRate() == 0:
+		clause = human.Join(": ", "the fleet keeps up with the load"+atPeak, latencies)
 	case s.Saturation.State != nil && hasHeadroom:
 		clause = human.Join(": ", "the fleet keeps up with "+formatRate(s.sustainedRate())+atPeak, latencies)
-	case s.Load.setsRate() && s.LatencyModel != Measured && latencies != "":
+	case s.Load.setsRate() && s.LatencyModel != Measured && latencies != "" && s.sustainedRate() > 0:
 		clause = "at " + formatRate(s.sustainedRate()) + atPeak + ", " + latencies
 	case s.shownRates().OutputRate > 0:
 		clause = human.Join(", ", s.describeThroughput(atPeak), latencies)
@@ -116,25 +118,28 @@ func (l *Load) setsRate() bool {
 	return l != nil && l.Users == nil && l.Concurrency == nil && l.SpanS > 0
 }
 
-// arrivalRate returns the requests per second that arrived, or 0 if the load does not say. It is 0 too for a window
-// that ends with the arrivals of a log or before, whose rate may differ from the log's mean.
+// arrivalRate returns the requests per second that arrived during the measurement, or 0 if the load does not say.
 func (s *Summary) arrivalRate() float64 {
 	switch l := s.Load; {
 	case l == nil || !l.countsInRequests():
 		return 0
 	case l.Rate != nil:
 		return *l.Rate
-	case l.setsRate() && (!s.Measured.Windowed || s.includesRampDown()):
+	case l.setsRate() && !s.Measured.Windowed:
 		return float64(l.Tasks) / l.SpanS
 	}
 	return 0
 }
 
 // sustainedRate returns the requests per second of a fleet that is not overloaded. The rate of the arrivals comes first,
-// because the throughput may include the time after the last of them.
+// because the throughput may include the time after the last of them. It is 0 for a window of a log that includes such
+// time, since neither the throughput nor the log's mean rate is that window's.
 func (s *Summary) sustainedRate() float64 {
 	if arriving := s.arrivalRate(); arriving > 0 && s.Load.Concurrency == nil {
 		return arriving
+	}
+	if s.Load.setsRate() && s.Load.countsInRequests() && s.includesRampDown() {
+		return 0
 	}
 	return s.shownRates().RequestRate
 }

@@ -106,7 +106,7 @@ func TestAFleetKeepsUpWithTheRateOfALogsArrivals(t *testing.T) {
 	expect.Says(t, "the whole log", s.Headline(), "keeps up with 2 requests/s")
 
 	s.Measured.Windowed, s.Measured.StartMs = true, 1000
-	expect.Says(t, "after a warm-up", s.Headline(), "keeps up with 2 requests/s")
+	expect.Says(t, "after a warm-up", s.Headline(), "keeps up with the load: median TTFT")
 
 	s.Load.SpanS = 20
 	expect.Says(t, "a window without a ramp-down", s.Headline(), "keeps up with 0.5 requests/s")
