@@ -130,7 +130,7 @@ func rankingFaults(t *testing.T, screen *drawnScreen) (faults []string) {
 		axes = append(axes, axis.Str)
 	}
 
-	if strings.Contains(opening, "that lost requests") {
+	if strings.Contains(opening, "that did not serve every request in full") {
 		rows = slices.DeleteFunc(rows, func(r resultRow) bool {
 			return r["meets"] == "false" && r.number("completed_requests") < r.number("num_requests")
 		})

@@ -3,7 +3,6 @@ package studypage
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -99,8 +98,9 @@ func throughputAnswer(s *study.Sweep, records []study.Record) sweepAnswer {
 		return setupsAnswer(s, records)
 	}
 
+	started := lists.Filter(records, hasStarted)
 	subject := "Output throughput"
-	if fastest := fastestTrial(s, lists.Filter(records, hasStarted)); lacksVerdict(fastest) && !lacksVerdict(peak) {
+	if fastest := fastestTrial(s, withFullWork(started)); lacksVerdict(fastest) && !lacksVerdict(peak) {
 		subject = "Of the loads that were reached, output throughput"
 	}
 
@@ -117,18 +117,23 @@ func throughputAnswer(s *study.Sweep, records []study.Record) sweepAnswer {
 	}
 
 	answer := sweepAnswer{headline: headline}
-	if best, _ := bestTrial(s, records); !maps.Equal(best, peak) {
+	answer.addDetails(describeLeftOut(s, started))
+
+	// The folder keeps the cheapest setup, which may not be the fastest.
+	best, _ := bestTrial(s, records)
+	if best["gpus"] != peak["gpus"] || best[hourlyCostColumn] != peak[hourlyCostColumn] {
 		answer.addDetails(describeChoice(s, records))
 	}
 	return answer
 }
 
-// peakTrial is the [fastestTrial] among those that started and reached their load, or else among all that started. On a
+// peakTrial is the [fastestTrial] among those with the full work that reached their load, or else among them all. On a
 // plateau, it is the one at the lowest load.
 func peakTrial(s *study.Sweep, records []study.Record) study.Record {
-	candidates := lists.Filter(records, func(r study.Record) bool { return hasStarted(r) && !lacksVerdict(r) })
+	complete := withFullWork(lists.Filter(records, hasStarted))
+	candidates := lists.Filter(complete, func(r study.Record) bool { return !lacksVerdict(r) })
 	if fastestTrial(s, candidates) == nil {
-		candidates = lists.Filter(records, hasStarted)
+		candidates = complete
 	}
 
 	peak := fastestTrial(s, candidates)

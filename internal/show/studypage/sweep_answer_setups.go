@@ -165,19 +165,34 @@ func extremesOf(figure trialFigure, records []study.Record) (best, worst study.R
 	return lowest, highest
 }
 
-// spreadAnswer compares the trials of a sweep without an SLO. One that lost requests had less work, and so is left out
-// unless all did.
+// spreadAnswer compares the trials of a sweep without an SLO.
 func spreadAnswer(s *study.Sweep, started []study.Record) sweepAnswer {
-	complete := lists.Filter(started, func(r study.Record) bool { return !failsByLosses(r) })
-	if len(complete) == 0 || len(complete) == len(started) {
-		return sweepAnswer{headline: describeSpread(s, started)}
+	answer := sweepAnswer{headline: describeSpread(s, withFullWork(started))}
+	answer.addDetails(describeLeftOut(s, started))
+	return answer
+}
+
+// withFullWork leaves out the trials that lost requests or cut outputs short, unless all did. They had less work, and
+// so win no ranking.
+func withFullWork(started []study.Record) []study.Record {
+	didFullWork := func(r study.Record) bool {
+		failsByClipping := r["meets"] == "false" && r[clippedColumn] != ""
+		return !failsByLosses(r) && !failsByClipping
 	}
 
-	leftOut := human.Counted(len(started)-len(complete), trialNoun(s, started))
-	return sweepAnswer{
-		headline: describeSpread(s, complete),
-		details:  []string{"That leaves out " + leftOut + " that lost requests."},
+	if complete := lists.Filter(started, didFullWork); complete != nil {
+		return complete
 	}
+	return started
+}
+
+// describeLeftOut counts the trials that [withFullWork] leaves out, or returns "".
+func describeLeftOut(s *study.Sweep, started []study.Record) string {
+	numLeftOut := len(started) - len(withFullWork(started))
+	if numLeftOut == 0 {
+		return ""
+	}
+	return "That leaves out " + human.Counted(numLeftOut, trialNoun(s, started)) + " that did not serve every request in full."
 }
 
 // describeSpread names the best and the worst trial of a sweep without an SLO.

@@ -232,9 +232,24 @@ func TestASetupThatLostRequestsWinsNoRanking(t *testing.T) {
 	s := &study.Sweep{Axes: []string{tunable.GPU}}
 
 	expectAnswer(t, "some lost", s, records,
-		"Mean TTFT is lowest on c (100 ms) and highest on d (200 ms). That leaves out 2 setups that lost requests.")
+		"Mean TTFT is lowest on c (100 ms) and highest on d (200 ms). "+
+			"That leaves out 2 setups that did not serve every request in full.")
 	expectAnswer(t, "all lost", s, records[:2],
 		"Mean TTFT is lowest on a (50.0 ms, 350 requests not completed) and highest on b (60.0 ms, 300 requests not completed).")
+}
+
+func TestASetupThatCutOutputsShortHasNoPeakOfThroughput(t *testing.T) {
+	records := recordsOf(`
+		latency.gpu arrival.concurrency meets output_throughput_tok_s
+		short       8                   true  1000
+		short       64                  false 3000
+		whole       8                   true  300
+		whole       64                  true  2000`)
+	attachSigns(records[1], metrics.Findings{{Code: "clipped"}}, nil)
+	s := &study.Sweep{Axes: []string{tunable.GPU, concurrencyAxis}}
+
+	expectAnswer(t, "answer", s, records, "Output throughput is highest on whole at concurrency 64: 2,000 tok/s. "+
+		"That leaves out 1 run that did not serve every request in full.")
 }
 
 func TestRequestsThatThePlannedEndCutsOffAreNotLost(t *testing.T) {

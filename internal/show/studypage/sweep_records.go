@@ -19,6 +19,8 @@ const (
 	strainedColumn = "strained"
 	// Nor is noLossColumn. It is set if a trial has findings, and none of them reports lost requests.
 	noLossColumn = "no_loss"
+	// Nor is clippedColumn. It is set if some outputs were cut at the context length.
+	clippedColumn = "clipped"
 )
 
 // SweepRecords returns the rows of a sweep with the metrics that [SweepScreen] shows.
@@ -47,6 +49,9 @@ func attachSigns(r study.Record, findings metrics.Findings, warming *metrics.War
 	}
 	if len(findings) > 0 && !findings.Has("rejected") && !findings.Has("not_completed") {
 		r[noLossColumn] = "true"
+	}
+	if findings.Has("clipped") {
+		r[clippedColumn] = "true"
 	}
 	if warming != nil {
 		text, _ := json.Marshal(warming) // its numbers are finite
