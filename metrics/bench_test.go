@@ -16,7 +16,7 @@ func BenchmarkTally(b *testing.B) {
 		r.Admit(r.ArrivalMs, 0)
 		first := r.ArrivalMs + 1000*random.Float64()
 		tokensMs := []float64{first, first + 10*random.Float64(), first + 5000*random.Float64()}
-		r.EndAt(Completed, "", first+5000, tokensMs, new(Gaps), false)
+		r.endAt(Completed, "", first+5000, tokensMs, new(Gaps), false)
 	}
 
 	tally := NewTally(Setup{Buckets: []string{"default"}, TempDir: b.TempDir()})

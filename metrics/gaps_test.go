@@ -256,7 +256,7 @@ func TestTPOTNeedsTwoTokensWithTheirOwnTimes(t *testing.T) {
 		"0":   {5, 5, 5},
 	} {
 		var r Row
-		r.EndAt(Completed, "", 8, tokens, new(Gaps), false)
+		r.endAt(Completed, "", 8, tokens, new(Gaps), false)
 		expect.Same(t, tokens, r.TPOTMs(), want)
 	}
 

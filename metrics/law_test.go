@@ -164,7 +164,7 @@ func (h *instanceHistory) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) 
 		for _, p := range request.passes {
 			times = append(times, h.ends[p])
 		}
-		r.EndAt(request.status, reasonOf(request.status), request.endMs, times, gaps, true)
+		r.endAt(request.status, reasonOf(request.status), request.endMs, times, gaps, true)
 	}
 
 	var rows []Row

@@ -22,7 +22,7 @@ func TestLedgerReleasesRowsInOrder(t *testing.T) {
 		}
 
 		i := random.IntN(min(len(open), 300))
-		ledger.Row(open[i]).EndAt(Cancelled, ClientCancelled, 0, nil, nil, false)
+		ledger.Row(open[i]).endAt(Cancelled, ClientCancelled, 0, nil, nil, false)
 		open = append(open[:i], open[i+1:]...)
 
 		ledger.HandOut(func(n int32, r *Row) {

@@ -36,7 +36,7 @@ func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]
 			request.status = Completed
 			request.end = request.tokens[len(request.tokens)-1]
 		}
-		r.EndAt(request.status, request.reason, request.end, request.tokens, gaps, false)
+		r.endAt(request.status, request.reason, request.end, request.tokens, gaps, false)
 
 		task := tasks.Release("t", 1, request.arrival)
 		tasks.Send(task, 0)

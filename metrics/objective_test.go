@@ -56,7 +56,7 @@ func countAnswers(t *testing.T, sla *SLA, answers []timedResponse) (*Summary, Ob
 		var r Row
 		r.reset(Label{Class: a.class}, a.arrivalMs, 8, int32(len(tokensMs)))
 		r.Bucket, r.Instance = 0, 0
-		r.EndAt(status, reason, atMs, tokensMs, &gaps, false)
+		r.endAt(status, reason, atMs, tokensMs, &gaps, false)
 		expect.NoError(t, tally.Add(&r))
 		addRowCosts(&counter, &r)
 	}

@@ -16,7 +16,7 @@ func completedRow(arrivalMs, endMs float64) *Row {
 	r.Bucket, r.Instance = 0, 0
 	r.SubmitMs = arrivalMs
 	r.Admit(arrivalMs, 0)
-	r.EndAt(Completed, "", endMs, []float64{endMs}, nil, false)
+	r.endAt(Completed, "", endMs, []float64{endMs}, nil, false)
 	return r
 }
 

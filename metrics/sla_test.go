@@ -46,7 +46,7 @@ func TestARequestMustMeetAllThreeTargets(t *testing.T) {
 	} {
 		var l Ledger
 		r := l.Row(l.Open(Label{}, 0, 10, 3))
-		r.EndAt(Completed, "", c.tokens[2], c.tokens, new(Gaps), false)
+		r.endAt(Completed, "", c.tokens[2], c.tokens, new(Gaps), false)
 
 		if got := sla.Good(r); got != c.want {
 			t.Errorf("tokens at %v: good: %v", c.tokens, got)
@@ -72,7 +72,7 @@ func ExampleSLA_Good() {
 		{160},
 	} {
 		r := l.Row(l.Open(Label{}, 0, 10, 3))
-		r.EndAt(Completed, "", tokens[len(tokens)-1], tokens, &g, false)
+		r.endAt(Completed, "", tokens[len(tokens)-1], tokens, &g, false)
 		fmt.Println(tokens, sla.Good(r))
 	}
 	// Output:
@@ -111,7 +111,7 @@ func TestSharesClassesAndBoundsForTasksAreValidUpToTheirLimits(t *testing.T) {
 func TestARequestAtItsBoundIsGood(t *testing.T) {
 	row := func(tokens ...float64) *Row {
 		r := &Row{ArrivalMs: 1000}
-		r.EndAt(Completed, "", 1130, tokens, new(Gaps), false)
+		r.endAt(Completed, "", 1130, tokens, new(Gaps), false)
 		return r
 	}
 

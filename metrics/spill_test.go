@@ -21,7 +21,7 @@ func manyRows(tally *Tally) (ttft []float64, err error) {
 		r.reset(Label{}, float64(i), 1, 1)
 		r.Bucket, r.Instance = 0, 0
 		first := r.ArrivalMs + 100*random.ExpFloat64()
-		r.EndAt(Completed, "", first, []float64{first}, &g, false)
+		r.endAt(Completed, "", first, []float64{first}, &g, false)
 		ttft = append(ttft, r.TTFTMs())
 		if err := tally.Add(&r); err != nil {
 			return nil, err

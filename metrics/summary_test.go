@@ -66,7 +66,7 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 			request.status = Completed
 		}
 		instanceGaps := gaps[[2]int32{request.bucket, request.instance}]
-		r.EndAt(request.status, request.reason, request.end, request.tokens, instanceGaps, false)
+		r.endAt(request.status, request.reason, request.end, request.tokens, instanceGaps, false)
 	}
 
 	tally := NewTally(setup)

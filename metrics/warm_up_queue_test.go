@@ -54,7 +54,7 @@ func summarizeQueued(t *testing.T, w Window, calls []queuedCall) *Summary {
 		if !call.isLive {
 			r.Admit(arrivalMs+waitMs, 0)
 		}
-		r.EndAt(Completed, "", endMs, []float64{firstMs, endMs}, new(Gaps), false)
+		r.endAt(Completed, "", endMs, []float64{firstMs, endMs}, new(Gaps), false)
 
 		task := tasks.Release("t", 1, arrivalMs)
 		tasks.Send(task, 0)

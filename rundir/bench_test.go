@@ -13,7 +13,6 @@ import (
 func BenchmarkPerRequestCSV(b *testing.B) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var ledger metrics.Ledger
-	var gaps metrics.Gaps
 	rows := make([]*metrics.Row, 1000)
 	for i := range rows {
 		at := 1000 * random.Float64()
@@ -26,8 +25,7 @@ func BenchmarkPerRequestCSV(b *testing.B) {
 
 		r.Admit(at+random.Float64(), 128)
 		first := at + 1 + 1000*random.Float64()
-		tokenMs := []float64{first, first + 10, first + 5000}
-		r.EndAt(metrics.Completed, "", first+5000, tokenMs, &gaps, false)
+		completeWithTokens(r, "", []float64{first, first + 10, first + 5000})
 		rows[i] = r
 	}
 

@@ -63,12 +63,21 @@ func exampleRows() []metrics.Row {
 		LengthMatch:     metrics.Strayed,
 		LoadWaitMs:      0.13582912,
 	}
-	completed.EndAt(metrics.Completed, metrics.ContextClipped, 20.25, []float64{10.1, 12.3, 20.25}, &gaps, true)
+	completed.TokenMs = []float64{10.1, 12.3, 20.25}
+	completeWithTokens(completed, metrics.ContextClipped, completed.TokenMs)
 
 	label = metrics.Label{Request: "r2", Task: "r2", Session: "r2", Line: 8}
 	refused := ledger.Row(ledger.Open(label, 3, 200000, 1))
-	refused.EndAt(metrics.Rejected, metrics.NoBucket+": 200000 tokens", 3, nil, &gaps, true)
+	refused.End(metrics.Rejected, metrics.NoBucket+": 200000 tokens", 3, nil, &gaps, true)
 	return []metrics.Row{*completed, *refused}
+}
+
+// completeWithTokens ends a row with the last of two or more tokens.
+func completeWithTokens(r *metrics.Row, reason string, tokenMs []float64) {
+	r.FirstMs, r.LastMs = tokenMs[0], tokenMs[len(tokenMs)-1]
+	r.SecondMs = tokenMs[1]
+	r.OutputTokens = int32(len(tokenMs))
+	r.End(metrics.Completed, reason, r.LastMs, nil, nil, false)
 }
 
 func TestPerRequestColumns(t *testing.T) {

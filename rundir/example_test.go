@@ -19,7 +19,7 @@ func Example() {
 	panicOnError(err)
 	var ledger metrics.Ledger
 	ledger.Open(metrics.Label{Request: "r0", Line: 1}, 0.1, 100, 1)
-	ledger.Row(0).EndAt(metrics.Cancelled, metrics.ClientCancelled, 0.30000000000000004, nil, nil, false)
+	ledger.Row(0).End(metrics.Cancelled, metrics.ClientCancelled, 0.30000000000000004, nil, nil, false)
 	ledger.HandOut(func(_ int32, r *metrics.Row) { panicOnError(requests.Add(r)) })
 	panicOnError(draft.Close(&rundir.Info{Seed: 42}, &metrics.Summary{}))
 

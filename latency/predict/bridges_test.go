@@ -63,7 +63,12 @@ func TestNoGPUOfTheCatalogueCrossesBridges(t *testing.T) {
 // earlierStepMs is stepMs without a fit, by the rules of version 0.17.0.
 func earlierStepMs(t *testing.T, s latency.Settings, d latency.Deployment, requests int64) float64 {
 	t.Helper()
-	setup, err := new(Loader).setupBy(earlierRules, s, d)
+	return stepMsBy(t, setupRules{keepsCheckpointFormats: true, ignoresBridges: true}, s, d, requests)
+}
+
+func stepMsBy(t *testing.T, rules setupRules, s latency.Settings, d latency.Deployment, requests int64) float64 {
+	t.Helper()
+	setup, err := new(Loader).setupBy(rules, s, d)
 	expect.NoError(t, err)
 	model, err := roofline.New(setup)
 	expect.NoError(t, err)

@@ -89,12 +89,10 @@ func TestFourBitExpertsOnACardAreNearTheMeasuredStep(t *testing.T) {
 }
 
 func TestOnlyAnEarlierFitKeepsTheEarlierExperts(t *testing.T) {
-	asEarlierRun := oneGPU
-	asEarlierRun.EarlierExperts = true
-
 	for gpu, isRevised := range map[string]bool{"rtx-4090": true, "rtx-3090": true, "a30": false, "h100-sxm": false} {
 		plain := onHardware(gpu, "qwen3-30b-a3b-awq")
-		nowMs, earlierMs := stepMs(t, plain, oneGPU, 8), stepMs(t, plain, asEarlierRun, 8)
+		nowMs := stepMs(t, plain, oneGPU, 8)
+		earlierMs := stepMsBy(t, setupRules{borrowsExpertTimes: true}, plain, oneGPU, 8)
 		expect.Equal(t, gpu+" is faster now", nowMs < earlierMs, isRevised)
 
 		card := fit.Card{Base: fit.BaseFactor, Weights: []float64{1}}
@@ -106,7 +104,6 @@ func TestOnlyAnEarlierFitKeepsTheEarlierExperts(t *testing.T) {
 			writeCard(t, corrected.Path, &card)
 
 			expect.Near(t, gpu, stepMs(t, corrected, oneGPU, 8), wantMs)
-			expect.Near(t, gpu+" in an earlier run", stepMs(t, corrected, asEarlierRun, 8), wantMs)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestAnAnswerNamesWhereTheTermsWereMeasured(t *testing.T) {
 	log := writeRequestLog(t, 2, func(i int) (int, int, int) {
 		return 4_000_000 * i, 100, 2
 	})
-	for weights, want := range map[string]string{"1, 1, 1, 2": "&{llama-3.1-8b on h100-sxm TP2 true <nil>}", "2, 1, 1, 1": "<nil>"} {
+	for weights, want := range map[string]string{"1, 1, 1, 2": "&{llama-3.1-8b on h100-sxm TP2 <nil> <nil>}", "2, 1, 1, 1": "<nil>"} {
 		s := mustPrepareStudy(t, questionArgs{
 			trace: log,
 			set:   append(cardOf(t, "factor", weights), "sla.ttft_ms=900"),
