@@ -9,9 +9,11 @@ type Deployment struct {
 	Model     string `json:"model"`     // "" if none was named
 	GPU       string `json:"gpu"`       // "" if none was named
 
-	// InstancesAssumed is set if an autoscaled pool starts at a guessed size: a larger one than its manifest says, or a
+	// InstancesAssumed is set if an autoscaled pool starts at a guessed size: one that a pilot run has chosen, or a
 	// smaller one than its triggers ask for in the first minutes of traffic.
 	InstancesAssumed bool `json:"instances_assumed,omitempty"`
+	// AssumedStartupMs is the time that an autoscaler's new instances take, unless the user has stated it.
+	AssumedStartupMs float64 `json:"assumed_startup_ms,omitempty"`
 
 	TensorParallel        int    `json:"tensor_parallel_size"`
 	DataParallel          int    `json:"dp_size"`
@@ -33,6 +35,10 @@ type Deployment struct {
 	TokenBudget  int     `json:"token_budget,omitempty"`           // of a forward pass; SGLang's chunked_prefill_size
 	MemoryShare  float64 `json:"gpu_memory_utilization,omitempty"` // 0 unless it sizes the KV cache
 	KVCacheDtype string  `json:"kv_cache_dtype,omitempty"`         // "" without a named model
+
+	// These are set for a limit that is below the engine's default, with which the server would not start.
+	MaxModelLenLowered bool `json:"max_model_len_lowered,omitempty"`
+	MaxNumSeqsLowered  bool `json:"max_num_seqs_lowered,omitempty"`
 
 	// CacheTokens is the capacity of one rank's KV cache. It is 0 for a model with sliding windows or recurrent states,
 	// and in a summary read from JSON.

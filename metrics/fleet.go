@@ -86,16 +86,15 @@ type Faults struct {
 	P99TTFTBeforeMs *float64 `json:"p99_ttft_before_ms"`
 }
 
-// fleetRows returns the table rows on scaling, if the fleet's size changed or was assumed, and on injected faults.
+// fleetRows returns the table rows on scaling, if the fleet's size changed or rests on a guess, and on injected faults.
 func fleetRows(run *Summary) (rows [][2]string) {
 	var sizes string
 	if scaling := run.Scaling; scaling != nil && scaling.Min < scaling.Max {
 		sizes = fmt.Sprintf("%d to %d instances, %.1f on average", scaling.Min, scaling.Max, scaling.Mean)
 	}
-	for _, pool := range run.Deployments {
-		if pool.InstancesAssumed {
-			sizes = human.Join("; ", sizes, human.AssumedStart(pool.Instances), run.Load.remedyForAssumedStart())
-		}
+	sizes = human.Join("; ", sizes, DescribeAssumedStartup(run.Deployments))
+	if assumedSizes := DescribeAssumedSizes(run.Deployments); assumedSizes != "" {
+		sizes = human.Join("; ", sizes, assumedSizes, run.Load.remedyForAssumedStart())
 	}
 
 	if sizes != "" {
