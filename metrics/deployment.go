@@ -9,6 +9,9 @@ type Deployment struct {
 	Model     string `json:"model"`     // "" if none was named
 	GPU       string `json:"gpu"`       // "" if none was named
 
+	// PricedGPU is set if the pool has no price, because the one in the user's file is for this other GPU.
+	PricedGPU string `json:"priced_gpu,omitempty"`
+
 	// InstancesAssumed is set if an autoscaled pool starts at a guessed size: one that a pilot run has chosen, or a
 	// smaller one than its triggers ask for in the first minutes of traffic.
 	InstancesAssumed bool `json:"instances_assumed,omitempty"`
