@@ -35,6 +35,8 @@ type Load struct {
 	// Reached says that the load was present, and steady, for long enough to judge a fleet by it.
 	Reached bool   `json:"reached"`
 	Start   *Start `json:"common_start,omitempty"` // the common start of a closed loop with an SLA
+	// Repeated is set if a log has met the SLO without reaching its load, and was therefore played again.
+	Repeated *RepeatedLog `json:"repeated,omitempty"`
 
 	// EndedBy is the flag that ended a run whose load was not reached, such as --limit, if any did.
 	EndedBy string `json:"ended_by,omitempty"`
@@ -45,6 +47,9 @@ type Load struct {
 	IdleCapS *float64 `json:"idle_cap_s,omitempty"`
 	// ThinkSpread is the fraction by which the think times of users vary around those of the trace.
 	ThinkSpread float64 `json:"think_spread,omitempty"`
+
+	// WarmUpPerClient is set if a job's figures leave out so many requests of each client by default, and nothing else.
+	WarmUpPerClient int `json:"warm_up_per_client,omitempty"`
 
 	WarmUpS *float64 `json:"warm_up_s"` // from the end of any priming calls to the window
 	WindowS *float64 `json:"window_s"`  // measured time
@@ -159,7 +164,8 @@ func (l *Load) IsJob() bool {
 	}
 	allAtOnce := l.Tasks > 1 && l.SpanS == 0
 	slotsOnly := l.Concurrency != nil && l.Rate == nil
-	return l.WindowS == nil && l.Repeats == nil && (allAtOnce || slotsOnly)
+	hasChosenWindow := l.WindowS != nil && l.WarmUpPerClient == 0
+	return !hasChosenWindow && l.Repeats == nil && (allAtOnce || slotsOnly)
 }
 
 // String describes the load. It is "" for a trace that ran as it was recorded.
@@ -173,9 +179,8 @@ func (l *Load) String() string {
 	if l.Part != nil {
 		parts = append(parts, l.Part.String())
 	}
-	hasClientsWarmUp := l.PeakTasks != nil && l.Assumed == nil && l.Scenario == nil
-	if (l.Part != nil || hasClientsWarmUp) && l.WarmUpS != nil && *l.WarmUpS > 0 {
-		parts = append(parts, "measured after "+formatSeconds(*l.WarmUpS)+" of warm-up")
+	if warmUp := l.describeWarmUp(); warmUp != "" {
+		parts = append(parts, warmUp)
 	}
 
 	if l.Users != nil && l.IdleCapS != nil && l.Assumed == nil {
@@ -190,6 +195,20 @@ func (l *Load) String() string {
 			formatSeconds(*l.WindowS), formatSeconds(*l.WarmUpS)))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// describeWarmUp names the warm-up of a part of a log, or of clients on a trace. It is "" for other loads.
+func (l *Load) describeWarmUp() string {
+	hasClients := l.PeakTasks != nil && l.Assumed == nil && l.Scenario == nil
+	switch {
+	case (l.Part == nil && !hasClients) || l.WarmUpS == nil || *l.WarmUpS == 0:
+		return ""
+	case l.WarmUpPerClient > 0:
+		return "the first " + human.Counted(l.WarmUpPerClient, "request") + " of each client are warm-up"
+	case l.Part != nil && l.Part.WarmUpS > 0:
+		return "measured after a warm-up on the " + formatSeconds(l.Part.WarmUpS) + " before it"
+	}
+	return "measured after " + formatSeconds(*l.WarmUpS) + " of warm-up"
 }
 
 // descriptionParts describes the load that was asked for, and what ran of it. It is nil for a trace as recorded.

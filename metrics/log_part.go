@@ -14,6 +14,9 @@ type LogPart struct {
 	ToS    float64 `json:"to_s"`
 	LogS   float64 `json:"log_s"`   // the log's last request
 	AtPeak bool    `json:"at_peak"` // it is the log's busiest part of this length
+
+	// WarmUpS is the time of the log before FromS that the run sent too, as its warm-up.
+	WarmUpS float64 `json:"warm_up_s,omitempty"`
 }
 
 // String names the part, such as "the first 10 min of the log's 24.0 h".
