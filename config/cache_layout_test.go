@@ -1,15 +1,11 @@
 package config_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -85,46 +81,4 @@ func TestTransfersCarryTheLastWindowAndTheStates(t *testing.T) {
 			t.Errorf("%s: %.0f bytes, want %.0f", model, got, bytes)
 		}
 	}
-}
-
-func TestOlderBlockCountsKeepTheirBytes(t *testing.T) {
-	trace := []string{writeSteadyTrace(t, 3)}
-	check := func(name string, s config.Sources, blocks int, code, text string) {
-		t.Helper()
-		s.Trace = trace
-		said := ""
-		for _, f := range mustSimulate(t, s, config.Options{}).Findings {
-			if strings.HasSuffix(f.Code, "_blocks") {
-				said += f.Code + " " + f.Text
-			}
-		}
-
-		expect.Equal(t, name+": blocks", mustLoad(t, s).Engine.NumGPUBlocks, blocks)
-		if !strings.HasPrefix(said, code) || !strings.Contains(said, text) || (code == "" && said != "") {
-			t.Errorf("%s: %q; want %s with %q", name, said, code, text)
-		}
-	}
-
-	older := func(derived ...string) string {
-		text, _ := json.Marshal(map[string]any{
-			"schema":  "reprise.run",
-			"version": 1,
-			"derived": derived,
-			"config": map[string]any{
-				"engine":  map[string]any{"rules": "vllm-0.35", "num_gpu_blocks": 1259, "max_num_seqs": 1024, "gpu_memory_utilization": 1},
-				"latency": map[string]any{"model": "roofline", "gpu": "h200-sxm", "model_name": "gemma-4-31b"},
-			},
-		})
-		return writeFile(t, t.TempDir(), "run.json", string(text))
-	}
-
-	out := filepath.Join(t.TempDir(), "run")
-	check("opaque run", config.Sources{File: older(), Out: out}, 6924, "converted_blocks", "72.6 GB")
-	check("its repetition", config.Sources{File: filepath.Join(out, "run.json")}, 6924, "", "")
-	check("derived count", config.Sources{File: older("engine.num_gpu_blocks")}, 6924, "converted_blocks", "72.6 GB")
-	written := config.Sources{File: older("latency.model"), Set: []string{"engine.enable_prefix_caching=false"}}
-	check("written count", written, 6924, "converted_blocks", "72.6 GB")
-	check("overridden count", config.Sources{File: older(), Set: []string{"engine.num_gpu_blocks=1259"}}, 1259, "hybrid_blocks", "13.2 GB")
-	check("configuration", config.Sources{Set: onH200("gemma-4-31b", "engine.num_gpu_blocks=1259")}, 1259, "hybrid_blocks", "engine.num_gpu_blocks=6924")
-	check("full attention", config.Sources{Set: onH200("llama-3.1-8b", "engine.num_gpu_blocks=1259")}, 1259, "", "")
 }

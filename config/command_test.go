@@ -253,51 +253,6 @@ func TestAServersFlagThatASearchSupersedesIsNoMistake(t *testing.T) {
 	}
 }
 
-func TestAStoredRunKeepsItsDistance(t *testing.T) {
-	dir := t.TempDir()
-	first := config.Sources{
-		Trace: []string{writeFile(t, dir, "few.csv", fewRequests)},
-		Out:   filepath.Join(dir, "first"),
-		Set: []string{
-			"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router={mode: bucket_score, cache_weight: 0}",
-		},
-	}
-	mustSimulate(t, first, config.Options{})
-	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
-
-	for want, text := range map[string]string{
-		"ratio": string(text),
-		"width": strings.Replace(string(text), `"distance": "ratio",`, "", 1),
-	} {
-		c := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", text)})
-		if got := c.Cluster.GlobalRouter.Distance; got != want {
-			t.Errorf("distance %s, want %s", got, want)
-		}
-	}
-}
-
-func TestARunFromBeforeTheSaturationFilterRepeatsWithoutIt(t *testing.T) {
-	dir := t.TempDir()
-	requests := writeFile(t, dir, "one.jsonl", `{"timestamp": 0, "input_length": 512, "output_length": 2, "hash_ids": [1]}`+"\n")
-	first := config.Sources{
-		Trace: []string{requests},
-		Out:   filepath.Join(dir, "first"),
-		Set:   []string{"cluster.router.mode=llm_d"},
-	}
-	mustSimulate(t, first, config.Options{})
-	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
-
-	for want, text := range map[int]string{
-		5: string(text),
-		0: strings.Replace(string(text), `"queue_depth_threshold": 5,`, "", 1),
-	} {
-		c := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", text)})
-		if got := c.Cluster.Router.QueueDepthThreshold; got != want {
-			t.Errorf("queue_depth_threshold %d, want %d", got, want)
-		}
-	}
-}
-
 func TestAnUnknownCheckpointKeepsTheFormatInItsName(t *testing.T) {
 	trace := []string{writeFile(t, t.TempDir(), "few.csv", fewRequests)}
 	for _, c := range []struct{ checkpoint, model, want string }{

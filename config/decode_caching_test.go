@@ -97,33 +97,24 @@ func asEarlierVersion(t *testing.T, dir string) {
 
 	var info map[string]any
 	expect.NoError(t, json.Unmarshal(text, &info))
-	delete(info, "decode_caching")
 	cluster := info["config"].(map[string]any)["cluster"].(map[string]any)
 	cluster["decode"] = cluster["prefill"]
 	writeFile(t, dir, rundir.InfoFile, asJSON(t, info))
 }
 
-func TestAnOlderRunKeepsTheDecodeCacheThatItHad(t *testing.T) {
-	for model, hadCache := range map[string]bool{"qwen3-8b": true, "qwen3.5-9b": false} {
-		older, repeated := filepath.Join(t.TempDir(), "older"), filepath.Join(t.TempDir(), "repeated")
-		set := strings.Fields(sglangPair + "latency.gpu=h100-sxm latency.model_name=" + model)
-		sources := config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: set, Out: older}
-		mustSimulate(t, sources, config.Options{})
-		hasCache := func(dir string, set ...string) bool {
-			stored := mustLoad(t, config.Sources{File: filepath.Join(dir, rundir.InfoFile), Set: set})
-			return stored.Plan().Pools[1].Engine.EnablePrefixCaching
-		}
-		expect.Equal(t, model+": a new run", hasCache(older), false)
+func TestTheDecodeCacheOfAnOlderRunIsDerivedAgain(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "older")
+	set := strings.Fields(sglangPair + "latency.gpu=h100-sxm latency.model_name=qwen3-8b")
+	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: set, Out: dir}, config.Options{})
+	asEarlierVersion(t, dir)
+	file := filepath.Join(dir, rundir.InfoFile)
 
-		asEarlierVersion(t, older)
-		repetition := config.Sources{File: filepath.Join(older, rundir.InfoFile), Out: repeated}
-		mustSimulate(t, repetition, config.Options{})
+	repeated := mustLoad(t, config.Sources{File: file})
+	requested := mustLoad(t, config.Sources{File: file, Set: []string{decodeCaching + "=true"}})
 
-		expect.Equal(t, model+": the older run", hasCache(older), hadCache)
-		expect.Equal(t, model+": its repetition", hasCache(repeated), hadCache)
-		expect.Equal(t, model+": with another engine", hasCache(older, "engine.max_num_seqs=8"), false)
-		expect.Equal(t, model+": on request", hasCache(older, decodeCaching+"=true"), true)
-	}
+	expect.Equal(t, "by default", repeated.Plan().Pools[1].Engine.EnablePrefixCaching, false)
+	expect.Says(t, "the remark", strings.Join(repeated.Rederived(), "\n"), "enable_prefix_caching false (was true)")
+	expect.Equal(t, "on request", requested.Plan().Pools[1].Engine.EnablePrefixCaching, true)
 }
 
 // The reserves follow handle_mem_fraction_static, for eight attention ranks with decode graphs of 512 requests.

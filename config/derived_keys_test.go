@@ -197,7 +197,11 @@ func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 		Out:   dir,
 	}
 	mustSimulate(t, sources, config.Options{})
+	return editRunJSON(t, dir, edit)
+}
 
+// editRunJSON rewrites the run.json in a folder, and returns its path.
+func editRunJSON(t *testing.T, dir string, edit func(info map[string]any)) string {
 	var info map[string]any
 	text, err := os.ReadFile(filepath.Join(dir, "run.json"))
 	if err == nil {
@@ -214,62 +218,27 @@ func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 	return writeFile(t, dir, "run.json", string(text))
 }
 
-func TestStoredValuesStandUntilTheEngineChanges(t *testing.T) {
+func TestAStoredRunDerivesItsValuesAgainUnderItsOwnEngineRules(t *testing.T) {
 	file := writeEditedRunJSON(t, func(info map[string]any) { // as if another version had derived them
 		e := info["config"].(map[string]any)["engine"].(map[string]any)
 		e["num_gpu_blocks"] = 600
 		e["rules"] = "vllm-0.32"
 	})
 
-	resized := mustLoad(t, config.Sources{File: file, Set: []string{"cluster.num_instances=3"}})
-	if resized.Engine.NumGPUBlocks != 600 || resized.Rederived() != nil {
-		t.Errorf("%d blocks, %q: want the stored 600", resized.Engine.NumGPUBlocks, resized.Rederived())
-	}
+	for _, set := range []string{"seed=2", "engine.tensor_parallel_size=4"} {
+		c := mustLoad(t, config.Sources{File: file, Set: []string{set}})
 
-	c := mustLoad(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}})
-	if want := blocksOf(t, "engine.tensor_parallel_size=4", "engine.rules=vllm-0.32"); c.Engine.NumGPUBlocks != want || c.Engine.Rules != "vllm-0.32" {
-		t.Errorf("%d blocks under %s, want %d under the stored rules", c.Engine.NumGPUBlocks, c.Engine.Rules, want)
-	}
-	if said := strings.Join(c.Rederived(), "\n"); !strings.Contains(said, "(was 600)") {
-		t.Errorf("remark %q", said)
+		expect.Equal(t, set+": rules", c.Engine.Rules, "vllm-0.32")
+		expect.Equal(t, set+": blocks", c.Engine.NumGPUBlocks, blocksOf(t, set, "engine.rules=vllm-0.32"))
+		expect.Says(t, set+": remark", strings.Join(c.Rederived(), "\n"), "(was 600)")
 	}
 }
 
-func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
+func TestARunWithoutDerivedKeysGetsTheCacheOfAChangedEngine(t *testing.T) {
+	const wider = "engine.tensor_parallel_size=4"
 	file := writeEditedRunJSON(t, func(info map[string]any) { delete(info, "derived") })
-	unchanged := mustSimulate(t, config.Sources{File: file}, config.Options{})
-	if len(unchanged.Findings) > 0 {
-		t.Errorf("unchanged: %v", unchanged.Findings)
-	}
 
-	out := filepath.Join(t.TempDir(), "changed")
-	wider := config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}
-	findings := mustSimulate(t, wider, config.Options{}).Findings
-	if len(findings) != 1 {
-		t.Fatalf("changed: %v, want one finding", findings)
-	}
-	expect.Equal(t, "the finding's code", findings[0].Code, "kept_blocks")
-	expect.Says(t, "the finding's text", findings[0].Text, "the 809 KV blocks")
+	c := mustLoad(t, config.Sources{File: file, Set: []string{wider}})
 
-	again := mustSimulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{})
-	if !slices.Equal(again.Findings, findings) {
-		t.Errorf("repeated: %v", again.Findings)
-	}
-}
-
-func TestARunOfSGLang05FromBeforeItsPoolsRepeatsWithoutThem(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "run")
-	set := []string{"latency.gpu=h200", "latency.model_name=gpt-oss-20b", "engine.backend=sglang", "engine.rules=sglang-0.5"}
-	sources := config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set, Out: out}
-	mustSimulate(t, sources, config.Options{})
-	file := filepath.Join(out, "run.json")
-	now := mustLoad(t, config.Sources{File: file}).Plan().Pools[0].Engine
-
-	text, _ := os.ReadFile(file)
-	earlier := writeFile(t, out, "run.json", strings.Replace(string(text), `"cache_groups": true`, `"cache_groups": false`, 1))
-	then := mustLoad(t, config.Sources{File: earlier}).Plan().Pools[0].Engine
-
-	if now.Layout == nil || then.Layout != nil || then.NumGPUBlocks != now.NumGPUBlocks {
-		t.Errorf("%d blocks in %v, want %d without the pools %v", then.NumGPUBlocks, then.Layout, now.NumGPUBlocks, now.Layout)
-	}
+	expect.Equal(t, "blocks", c.Engine.NumGPUBlocks, blocksOf(t, wider))
 }

@@ -53,6 +53,14 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// The run's rows are matched with its trace, so that is read as the run read it.
+		reading, err := TraceOfRun(filepath.Join(dir, rundir.InfoFile), nil)
+		if err != nil {
+			return nil, err
+		}
+		c.Trace.Rows = reading.Rows
+		c.Trace.storedTraces = reading.storedTraces
 	}
 
 	point := &LoadPoint{Dir: dir, config: c}

@@ -1,17 +1,15 @@
 package config_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -83,34 +81,40 @@ func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
 	}
 }
 
-func TestAnOlderRunKeepsItsReadingOfALog(t *testing.T) {
-	dir := t.TempDir()
-	log := writeFile(t, dir, "log.csv", "id,timestamp_s,session_id,input_tokens,cache_read_input_tokens,output_tokens\na,0,s,900,0,5\nb,1,s,100,896,5\nb,1,s,100,896,5\n")
-	run := func(name string, s config.Sources) string {
-		s.Out = filepath.Join(dir, name)
-		mustSimulate(t, s, config.Options{})
-		return s.Out
+func TestOnlyTheRowsOfAnOlderRunGetItsReadingOfALog(t *testing.T) {
+	const duplicates = "id,timestamp_s,session_id,input_tokens,cache_read_input_tokens,output_tokens\n" +
+		"a,0,s,900,0,5\nb,1,s,100,896,5\nb,1,s,100,896,5\n"
+	const lookups = "request_id,call_type,prompt_tokens,completion_tokens,startTime\n" +
+		"a,aresponses,100,10,2026-09-01 10:00:01.25\nb,aget_responses,100,10,2026-09-01 10:00:02.25\n"
+	for name, c := range map[string]struct {
+		log                   string
+		asOlderRun            func(info map[string]any)
+		wantStored, wantToday int64 // used rows
+	}{
+		"0.2.0 took every row": {
+			log:        duplicates,
+			asOlderRun: func(info map[string]any) { delete(info, "derived") },
+			wantStored: 3, wantToday: 2,
+		},
+		"0.16.0 counted lookups": {
+			log:        lookups,
+			asOlderRun: func(info map[string]any) { delete(info["traces"].([]any)[0].(map[string]any), "left_out") },
+			wantStored: 2, wantToday: 1,
+		},
+		"this version": {log: lookups, asOlderRun: func(map[string]any) {}, wantStored: 1, wantToday: 1},
+	} {
+		dir := t.TempDir()
+		log := writeFile(t, t.TempDir(), "log.csv", c.log)
+		mustSimulate(t, config.Sources{Trace: []string{log}, Out: dir}, config.Options{})
+		file := editRunJSON(t, dir, c.asOlderRun)
+
+		settings, err := config.TraceOfRun(file, nil)
+		expect.NoError(t, err)
+		asStored, err := settings.Open()
+		expect.NoError(t, err)
+		repeated := mustSimulate(t, config.Sources{File: file}, config.Options{})
+
+		expect.Equal(t, name+": as stored", rundir.TraceOf(asStored).Used, c.wantStored)
+		expect.Equal(t, name+": repeated", repeated.Summary.Accounting.InTrace, c.wantToday)
 	}
-	from := func(dir string) config.Sources { return config.Sources{File: filepath.Join(dir, rundir.InfoFile)} }
-
-	plain := run("plain", config.Sources{Trace: []string{log}, Set: []string{"trace.rows=plain"}})
-	meant := run("meant", config.Sources{Trace: []string{log}})
-	sameFiles(t, meant, run("again", from(meant)), "per_request.csv")
-
-	var info map[string]any
-	text, err := os.ReadFile(from(meant).File)
-	if err != nil || json.Unmarshal(text, &info) != nil {
-		t.Fatal(err)
-	}
-	delete(info, "derived")
-	text, _ = json.Marshal(info)
-	older := config.Sources{File: writeFile(t, meant, rundir.InfoFile, string(text))}
-	repeated := run("repeated", older)
-	sameFiles(t, plain, repeated, "per_request.csv")
-	sameFiles(t, plain, run("twice", from(repeated)), "per_request.csv")
-
-	older.Trace = []string{log}
-	anew := run("anew", older)
-	sameFiles(t, meant, anew, "per_request.csv")
-	sameFiles(t, meant, run("anew-twice", from(anew)), "per_request.csv")
 }

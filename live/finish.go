@@ -65,6 +65,18 @@ func Finish(dir string) (*Result, error) {
 	return result, nil
 }
 
+// hasStrayJournal reports whether dir has the journal of one run among the files of another. Earlier
+// versions left that behind if a run with --overwrite was killed in its first repetition.
+func hasStrayJournal(dir string) bool {
+	f, err := os.Open(journalPath(dir))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	h, err := readHistory(f)
+	return err == nil && h.plan != nil && h.plan.Replaces
+}
+
 // moveStrayJournal moves a stray journal ([hasStrayJournal]) from dir to a folder beside dir. Earlier versions left the
 // journal of a killed run among the files of the run that was being overwritten.
 func moveStrayJournal(dir string) error {

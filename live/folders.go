@@ -46,7 +46,7 @@ func newOutputFolders(o *Options, repetitions int) (*outputFolders, error) {
 	}
 
 	// An earlier run that is not resumed stays as it is until this one is finished; see [outputFolders.replaceOldRun].
-	if writtenAt := rundir.Written(f.dir); !writtenAt.IsZero() && (!o.Resume || hasStrayJournal(f.repetitionDir(1))) {
+	if writtenAt := rundir.Written(f.dir); !writtenAt.IsZero() && !o.Resume {
 		beside, err := rundir.Beside(f.dir)
 		if err != nil {
 			return nil, err

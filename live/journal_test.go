@@ -244,9 +244,4 @@ func TestAKilledOverwriteIsFinishedBesideTheOldRun(t *testing.T) {
 		}
 	}
 
-	dir, settings := killedOverwrite(t, "repetition-1", asBefore)
-	r, err := replayAgents(t, settings, live.Options{Out: dir, Resume: true})
-	if err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
-		t.Errorf("resume: %+v, %v", r, err)
-	}
 }

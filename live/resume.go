@@ -32,10 +32,6 @@ func (r *Replay) resume() error {
 
 	// Use new salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
 	folders.saltSuffix = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
-	if folders.oldDir != "" {
-		r.addNotes("resuming: no repetition is complete; those of the overwritten run are replaced")
-		return nil
-	}
 
 	if nextDir := rundir.RepetitionDir(folders.dir, r.settings.Repetitions+1); input.Exists(nextDir) {
 		return usererr.New(
@@ -60,18 +56,6 @@ func (r *Replay) resume() error {
 	r.addNotes(fmt.Sprintf("resuming: %s of %s complete",
 		human.Count(len(folders.savedRepetitions)), human.Counted(r.settings.Repetitions, "repetition")))
 	return nil
-}
-
-// hasStrayJournal reports whether dir has the journal of one run among the files of another. Earlier
-// versions left that behind if a run with --overwrite was killed in its first repetition.
-func hasStrayJournal(dir string) bool {
-	f, err := os.Open(journalPath(dir))
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	h, err := readHistory(f)
-	return err == nil && h.plan != nil && h.plan.Replaces
 }
 
 // checkSameWork refuses an earlier repetition that is not comparable to the new ones. The run name and the number of

@@ -1,15 +1,12 @@
 package live_test
 
 import (
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
-	"github.com/reprise-sim/reprise/rundir"
 )
 
 func TestMadeUpPromptsStartColdOnAServerThatIgnoresSalts(t *testing.T) {
@@ -76,7 +73,7 @@ func TestSidesThatShareACacheDoNotHitEachOther(t *testing.T) {
 	}
 }
 
-func TestAFolderResumesWithThePromptsOfItsVersion(t *testing.T) {
+func TestAFolderResumesWithTheSamePrompts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	resume := func(repetitions int) *scriptedServer {
 		server := &scriptedServer{returnsIDs: true, hidesHits: true}
@@ -88,17 +85,6 @@ func TestAFolderResumesWithThePromptsOfItsVersion(t *testing.T) {
 	}
 
 	resume(2)
-	expect.Equal(t, "hits in a new folder", resume(3).cachedTokens(), hitsWithAnswers)
 
-	infoPath := filepath.Join(rundir.RepetitionDir(dir, 1), rundir.InfoFile)
-	info, err := os.ReadFile(infoPath)
-	expect.NoError(t, err)
-	expect.NoError(t, os.WriteFile(infoPath, regexp.MustCompile(`"prompt_salt": *"run",`).ReplaceAll(info, nil), 0o666))
-	server := resume(4)
-
-	first := server.calls[0]
-	expect.Equal(t, "hits in a folder of 0.11.0", server.cachedTokens(), hitsWithoutAnswers)
-	expect.Equal(t, "ids as 0.11.0 sends them", first.prompt[:3], []string{"22649", "22805", "24299"})
-	expect.Equal(t, "the second block", first.prompt[16:32], first.prompt[:16])
-	expect.Equal(t, "the salt is sent", first.body.Get("cache_salt").Exists(), true)
+	expect.Equal(t, "hits of the third repetition", resume(3).cachedTokens(), hitsWithAnswers)
 }

@@ -1,8 +1,6 @@
 package live_test
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -35,29 +33,18 @@ func tenantCalls(t *testing.T) trace.Trace {
 }
 
 // replayAndResume runs two repetitions with the first settings, and a third with the default salt and think spread.
-// With legacy, the folder is made to look like one of version 0.10.0 in between.
-func replayAndResume(t *testing.T, first live.Settings, legacy bool) (third *live.Repetition) {
+func replayAndResume(t *testing.T, first live.Settings) (third *live.Repetition) {
 	server := livetest.Options{Plugin: true, CachedCount: true}
 	dir := t.TempDir()
 	first.Repetitions = 2
-	result, err := replayOnFakeServer(t, server, first, tenantCalls(t), live.Options{Out: dir})
+	_, err := replayOnFakeServer(t, server, first, tenantCalls(t), live.Options{Out: dir})
 	expect.NoError(t, err)
-
-	for _, one := range result.Repetitions {
-		if legacy {
-			one.Info.Live.Workload = nil
-			one.Info.Config = bytes.Replace(one.Info.Config, []byte(`"think_spread":0.5,`), nil, 1)
-			text, err := json.Marshal(one.Info)
-			expect.NoError(t, err)
-			expect.NoError(t, os.WriteFile(filepath.Join(one.Dir, rundir.InfoFile), text, 0o666))
-		}
-	}
 
 	resumed := first
 	resumed.Repetitions = 3
 	resumed.CacheSalt = live.Auto
 	resumed.Arrival.ThinkSpread = nil
-	result, err = replayOnFakeServer(t, server, resumed, tenantCalls(t), live.Options{Out: dir, Resume: true})
+	result, err := replayOnFakeServer(t, server, resumed, tenantCalls(t), live.Options{Out: dir, Resume: true})
 	expect.NoError(t, err)
 	return result.Repetitions[2]
 }
@@ -65,18 +52,16 @@ func replayAndResume(t *testing.T, first live.Settings, legacy bool) (third *liv
 func TestTasksSharePrefixesWithinATenantUnlessTheirFolderBeganOtherwise(t *testing.T) {
 	for _, c := range []struct {
 		salt     string
-		legacy   bool
 		wantHits []bool
 	}{
-		{salt: live.Auto, legacy: false, wantHits: []bool{false, false, true}},
-		{salt: live.SaltTask, legacy: true, wantHits: []bool{false, false, false}},
-		{salt: live.SaltRun, legacy: true, wantHits: []bool{false, true, true}},
+		{salt: live.Auto, wantHits: []bool{false, false, true}},
+		{salt: live.SaltTask, wantHits: []bool{false, false, false}},
 	} {
 		settings := live.Defaults()
 		settings.CacheSalt = c.salt
 
 		var hits []bool
-		for _, task := range replayAndResume(t, settings, c.legacy).Tasks {
+		for _, task := range replayAndResume(t, settings).Tasks {
 			hits = append(hits, task.CachedTokens > 0)
 		}
 		expect.Equal(t, c.salt, hits, c.wantHits)
@@ -87,9 +72,26 @@ func TestThinkTimesOfUsersVaryUnlessTheirFolderBeganOtherwise(t *testing.T) {
 	settings := live.Defaults()
 	settings.Arrival.Users = new(2)
 	settings.Arrival.Profile = &workload.Profile{DurationS: new(3.0)}
-	expect.Equal(t, "by default", replayAndResume(t, settings, false).Summary.Load.ThinkSpread, 0.5)
-	expect.Equal(t, "in an old folder", replayAndResume(t, settings, true).Summary.Load.ThinkSpread, 0)
+	expect.Equal(t, "by default", replayAndResume(t, settings).Summary.Load.ThinkSpread, 0.5)
 
 	settings.Arrival.ThinkSpread = new(0.2)
-	expect.Equal(t, "as it was chosen", replayAndResume(t, settings, false).Summary.Load.ThinkSpread, 0.2)
+	expect.Equal(t, "as it was chosen", replayAndResume(t, settings).Summary.Load.ThinkSpread, 0.2)
+}
+
+func TestAReplayOfVersion16IsNotResumedButStillOpens(t *testing.T) {
+	dir := t.TempDir()
+	server := livetest.Options{Plugin: true}
+	options := live.Options{Out: dir, Tool: rundir.Tool{Version: "0.16.0"}}
+	settings := live.Defaults()
+	settings.Repetitions = 2
+	_, err := replayOnFakeServer(t, server, settings, tenantCalls(t), options)
+	expect.NoError(t, err)
+
+	settings.Repetitions = 3
+	_, resumeErr := replayOnFakeServer(t, server, settings, tenantCalls(t), live.Options{Out: dir, Resume: true})
+	finished, err := live.Finish(dir)
+
+	expect.Says(t, "the refusal", fmt.Sprint(resumeErr), "begun before Reprise 0.17.0")
+	expect.NoError(t, err)
+	expect.Equal(t, "repetitions", len(finished.Repetitions), 2)
 }

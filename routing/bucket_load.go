@@ -7,10 +7,10 @@ const capacityBasis, slotsBasis = "capacity", "slots"
 type loadRule func(BucketView) float64
 
 func (s GlobalSettings) loadRule() loadRule {
-	if s.LoadBasis == capacityBasis {
-		return capacityLoad
+	if s.LoadBasis == slotsBasis {
+		return BucketLoad
 	}
-	return BucketLoad
+	return capacityLoad
 }
 
 // capacityLoad divides a bucket's active requests by the number that fit. That number is the smaller of the batch

@@ -12,10 +12,10 @@ func init() {
 		Keys: []string{"length_penalty_weight", "load_weight", "cache_weight", "distance", "load_basis"},
 		New: func(s GlobalSettings) GlobalRouter {
 			weights := BucketScore{s.LengthPenaltyWeight, s.LoadWeight, s.CacheWeight}
-			if s.Distance == ratioDistance {
-				return loadRouter{ratioScore{weights}, s.loadRule()}
+			if s.Distance == widthDistance {
+				return loadRouter{weights, s.loadRule()}
 			}
-			return loadRouter{weights, s.loadRule()}
+			return loadRouter{ratioScore{weights}, s.loadRule()}
 		},
 	})
 }

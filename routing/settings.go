@@ -117,10 +117,8 @@ type GlobalSettings struct {
 	LengthPenaltyWeight float64 `yaml:"length_penalty_weight" json:"length_penalty_weight" doc:"bucket_score: weight of the distance to the bucket's range"`
 	LoadWeight          float64 `yaml:"load_weight" json:"load_weight" doc:"bucket_score: weight of the load"`
 	CacheWeight         float64 `yaml:"cache_weight" json:"cache_weight" doc:"bucket_score: weight of the miss rate"`
-	// An empty Distance means "width", because older stored settings lack this key.
-	Distance string `yaml:"distance" json:"distance" doc:"bucket_score: the distance to a range is the log₂ of the ratio to its nearest border, or a share of its width" enum:"ratio,width"`
-	// An empty LoadBasis means "slots", for the same reason.
-	LoadBasis string `yaml:"load_basis" json:"load_basis" doc:"a bucket's load is its requests divided by those that fit both its KV cache and max_num_seqs, or by max_num_seqs alone" enum:"capacity,slots"`
+	Distance            string  `yaml:"distance" json:"distance" doc:"bucket_score: the distance to a range is the log₂ of the ratio to its nearest border, or a share of its width" enum:"ratio,width"`
+	LoadBasis           string  `yaml:"load_basis" json:"load_basis" doc:"a bucket's load is its requests divided by those that fit both its KV cache and max_num_seqs, or by max_num_seqs alone" enum:"capacity,slots"`
 
 	SpillLoad   float64 `yaml:"spill_load" json:"spill_load" doc:"spill: load above which requests go to the next larger bucket"`
 	ViewDelayMs float64 `yaml:"view_delay_ms" json:"view_delay_ms" doc:"age of the policy's view of the buckets"`

@@ -64,11 +64,3 @@ func TestEachRoundHasEveryTaskOnceInItsOwnOrder(t *testing.T) {
 	slices.Sort(rounds)
 	expect.Equal(t, "orders in four rounds of two seeds", len(slices.Compact(rounds)), 8)
 }
-
-func TestAFixedOrderRepeatsTheFirstRound(t *testing.T) {
-	firstRound := firstRounds(t, letterTasks(t), 1)[:1]
-
-	rounds := firstRounds(t, tasks.FixedOrder{Trace: letterTasks(t)}, 1)
-
-	expect.Equal(t, "rounds", rounds, slices.Repeat(firstRound, 4))
-}

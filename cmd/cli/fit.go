@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
@@ -30,6 +31,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
 )
 
 type fitFlags struct {
@@ -166,6 +168,12 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	if err := endCheckOfFiles(cmd, slices.Concat(args, f.passLogs)...); err != nil {
 		return err
+	}
+
+	// The time in front of the engine is fitted by simulating a run again, with its own configuration or --config.
+	if len(args) > 0 {
+		file := cmp.Or(f.configFile, filepath.Join(args[0], rundir.InfoFile))
+		_, _ = loadToRun(cmd, config.Sources{File: file, Traceless: true}) // that fit reports any error
 	}
 	return f.runPassLogs(cmd.Context(), cmd.OutOrStdout(), args)
 }

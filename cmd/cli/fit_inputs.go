@@ -149,7 +149,7 @@ func (f *fitFlags) loadServerConfig(
 	if err := f.correction.keyFlags.applyToSources(flags, &sources); err != nil {
 		return nil, pace, err
 	}
-	base, err = config.LoadBase(sources)
+	base, err = loadBaseToRun(cmd, sources)
 	if err != nil {
 		return nil, pace, err
 	}

@@ -45,7 +45,7 @@ var slowScripts = []string{
 	"oscillation", "own-words", "parallel-searches", "peak", "policy", "policy-keep", "policy-queue", "policy-reject", "pools", "profile", "prompt-tokens",
 	"ranges", "rebuilt", "recipes", "refusals", "replay-against", "run-lengths", "same-work", "screen-length", "screen-rows", "seeds",
 	"server-defaults", "servers-own", "sglang-hybrid", "short-log", "short-requests", "simulate-hardware", "sizes",
-	"standing_queue", "stray-inputs", "sweep", "sweep_live", "tasks", "threads", "tiers", "too-few-gpus", "trace-agents",
+	"standing_queue", "stored-version", "stray-inputs", "sweep", "sweep_live", "tasks", "threads", "tiers", "too-few-gpus", "trace-agents",
 	"true_remedies", "tuned-autoscaler", "ui_confined", "understood-flags", "users", "value-forms", "verdicts", "verdicts-of-replays",
 	"vocabulary", "void", "which-mistake", "why",
 }

@@ -37,7 +37,7 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 		diagnosis.SetPrice(price)
 	}
 
-	why := &reports.Diagnosis{Cause: cmp.Or(diagnosis.CauseText, diagnosis.Text), Notes: diagnosis.ClosingNotes()}
+	why := &reports.Diagnosis{Cause: cmp.Or(diagnosis.CauseText, diagnosis.Text), Notes: diagnosis.Notes}
 	for _, t := range diagnosis.Tables() {
 		changes := reports.ChangeTable{Head: t.Head}
 		for _, r := range t.Rows {

@@ -54,7 +54,7 @@ func (f *cacheFlags) loadConfig(cmd *cobra.Command, paths []string) (*config.Tra
 		return nil, err
 	}
 
-	base, err := config.LoadBase(f.sources)
+	base, err := loadBaseToRun(cmd, f.sources)
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			Router:                pool.Router.Mode,
 			Correction:            pool.correctionFactor(),
 			CorrectionAssumed:     pool.Corrected() && pool.Correction().Assumed,
-			CacheTokens:           pool.cacheTokens(),
+			CacheTokens:           pool.CacheTokens(),
 			CalibratedAs:          pool.calibratedAs(),
 			LinkStated:            pool.StatesLink(),
 			Engine:                pool.Engine.Backend,
@@ -55,8 +55,8 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 	return list
 }
 
-// cacheTokens returns the tokens that the KV cache of a rank holds, or 0 if its layers keep different numbers of them.
-func (p *Pool) cacheTokens() int64 {
+// CacheTokens returns the tokens that the KV cache of a rank holds, or 0 if its layers keep different numbers of them.
+func (p *Pool) CacheTokens() int64 {
 	if p.Engine.Layout != nil {
 		return 0
 	}

@@ -231,11 +231,11 @@ func TestAFleetIsDescribedByWhatItsPoolsShare(t *testing.T) {
 func TestTheCacheOfARankHoldsEachTokenOnce(t *testing.T) {
 	const what = "vllm h200 deepseek-v3 8"
 	whole := rooflinePool(t, what)
-	expect.Same(t, "tokens", whole.cacheTokens(), 16*whole.Engine.NumGPUBlocks)
+	expect.Same(t, "tokens", whole.CacheTokens(), 16*whole.Engine.NumGPUBlocks)
 
 	// Each of 8 GPUs now keeps an eighth of the latent cache instead of all of it.
 	divided := rooflinePool(t, what, func(p *Pool) { p.Engine.DecodeContextParallelSize = new(8) })
-	if times := float64(divided.cacheTokens()) / float64(whole.cacheTokens()); times < 7 || times > 8.1 {
+	if times := float64(divided.CacheTokens()) / float64(whole.CacheTokens()); times < 7 || times > 8.1 {
 		t.Errorf("%.1f times the tokens, want about 8", times)
 	}
 	expect.Says(t, "engine", divided.describeEngine(SingleBucketPlan(divided)), "checked against*except for*decode context parallelism")
@@ -247,7 +247,7 @@ func TestTheCacheOfARankHoldsEachTokenOnce(t *testing.T) {
 	expect.Same(t, "all checked", strings.Contains(one.describeEngine(SingleBucketPlan(one)), "except"), false)
 
 	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1")
-	expect.Same(t, "layers that differ", windows.cacheTokens(), 0)
+	expect.Same(t, "layers that differ", windows.CacheTokens(), 0)
 }
 
 func TestAServerTakesWhatItsLargestDecodingPoolHolds(t *testing.T) {

@@ -28,7 +28,7 @@ func (d *diagnoser) setVerdictAndTexts() {
 
 	remedy := d.sameGPUsSentence()
 	if d.Missed > 0 {
-		d.CauseText = human.Join(" ", d.Text, d.furtherCausesSentence(), remedy, strings.Join(d.voidingNotes, " "))
+		d.CauseText = human.Join(" ", d.Text, d.furtherCausesSentence(), remedy)
 	}
 
 	switch {
@@ -120,7 +120,7 @@ func (d *diagnoser) furtherReason(verdict slo.Verdict) string {
 func (d *diagnoser) sameGPUsSentence() string {
 	blamesLoad := d.Cause != nil && (*d.Cause == misses.Load || *d.Cause == misses.Burst)
 	suggestsMore := blamesLoad || d.overload.IsAtLimit
-	if !suggestsMore || d.baselineMeets || d.GPUs == nil || d.voidingNotes != nil {
+	if !suggestsMore || d.baselineMeets || d.GPUs == nil {
 		return ""
 	}
 

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/objective"
@@ -53,19 +52,6 @@ func TestTheOpeningHasAFigureBeforeAnyOtherReason(t *testing.T) {
 func TestTheOpeningNamesAFixOnTheSameGPUs(t *testing.T) {
 	expect.Equal(t, "as many GPUs", tooSmallFleet(2).sameGPUsSentence(), "The SLO can be met without more GPUs, with --fix.")
 	expect.Equal(t, "more GPUs", tooSmallFleet(3).sameGPUsSentence(), "")
-}
-
-func TestAWarningThatVoidsTheChangesPrecedesThem(t *testing.T) {
-	d := tooSmallFleet(2)
-	d.addNote("A remark.")
-	d.addVoidingNote("Not comparable.")
-
-	var text strings.Builder
-	mustSucceed(t, d.WriteText(&text))
-
-	expect.Says(t, "order", text.String(), "5 missed.*Not comparable.*--fix*A remark.")
-	expect.Equal(t, "warnings", strings.Count(text.String(), "Not comparable."), 1)
-	expect.Equal(t, "claim", d.sameGPUsSentence(), "")
 }
 
 func TestFurtherCausesAreListedWithTheirShares(t *testing.T) {

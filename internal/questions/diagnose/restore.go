@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,12 +37,21 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, 
 	if err := d.openTrace(); err != nil || !d.hasTrace {
 		return played, err
 	}
+	storedReading := d.otherStoredReading()
 	if err := d.keepRepeats(); err != nil {
 		return played, err
 	}
 
-	// Playing a trace that repeats takes a simulation, but the run's rows name its rounds too.
+	// The run's rows are matched with the requests that it had, whereas the trials get those of today's reading.
 	source := d.trialBuilder.Trace(d.runPoint.Base)
+	if storedReading != nil {
+		source, err = repeats.AsInRun(&d.run.Info, storedReading)
+		if err != nil {
+			return played, err
+		}
+	}
+
+	// Playing a trace that repeats takes a simulation, but the run's rows name its rounds too.
 	if tasks := d.run.Summary.Tasks; d.needsOnlyPrompts && tasks != nil && tasks.Profile != nil {
 		played.Trace, err = d.run.Played(source)
 		return played, err
@@ -150,8 +160,8 @@ func programStandIns(key string, value gjson.Result) (assignments []string) {
 
 func (d *diagnoser) setLimits(plan *run.Plan) {
 	d.plannedPools = plan.Pools
-	for i, deployment := range plan.Deployments() {
-		p := &plan.Pools[i]
+	for i := range plan.Pools {
+		p := d.withStoredSizes(plan, i)
 		limits := misses.Limits{
 			MaxSeqs:       p.Engine.MaxNumSeqs,
 			KVTokens:      p.Longest(),
@@ -161,8 +171,24 @@ func (d *diagnoser) setLimits(plan *run.Plan) {
 			LoadMs:        p.LoadMs(plan),
 		}
 		if p.Engine.EnablePrefixCaching && !plan.Cache.Tiered() && !p.Approximated() {
-			limits.CacheTokens = deployment.CacheTokens // 0 for the other hybrid models
+			limits.CacheTokens = p.CacheTokens() // 0 for the other hybrid models
 		}
 		d.run.SetLimits(p.Bucket, p.Role, limits)
 	}
+}
+
+// withStoredSizes returns the i-th pool of the plan with the limits under which the stored rows came about. This version
+// may derive others. The blocks of a hybrid model stay, because early versions counted them in another unit.
+func (d *diagnoser) withStoredSizes(plan *run.Plan, i int) *run.Pool {
+	pool := plan.Pools[i]
+	stored := d.run.Summary.Deployments
+	if len(stored) != len(plan.Pools) {
+		return &pool
+	}
+
+	pool.Engine.MaxNumSeqs = cmp.Or(stored[i].MaxNumSeqs, pool.Engine.MaxNumSeqs)
+	if pool.Engine.Layout == nil && stored[i].BlockSize == pool.Engine.BlockSize {
+		pool.Engine.NumGPUBlocks = stored[i].Blocks
+	}
+	return &pool
 }

@@ -130,7 +130,6 @@ func TestOnlyACallBeyondTheModelsContextGetsANote(t *testing.T) {
 
 func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 	d := diagnoserOf(t, "seed=1")
-	d.run.Info.Derived = []string{}
 	small := newCandidate(newSetting("engine.num_gpu_blocks", 100))
 	tooSmall := newCandidate(newSetting("engine.num_gpu_blocks", 75))
 	tp2 := func() candidate { return newCandidate(newSetting(tunable.TensorParallel, 2)) }
@@ -142,8 +141,4 @@ func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 
 	// 75 blocks of 64 tokens cannot hold the longest call of 5,000 tokens.
 	expect.Same(t, "flags", flags, []string{"--set engine.num_gpu_blocks=100 --max-model-len 5120", "--tp 2"})
-
-	d.run.Info.Derived = nil // as older versions wrote it
-	changes := d.deployableChanges([]candidate{tp2()})
-	expect.Says(t, "blocks that fit", changes[0].Flags, "--tp 2 --set engine.num_gpu_blocks=")
 }

@@ -128,6 +128,26 @@ func (d *diagnoser) openUnchanged() (trace.Trace, error) {
 	return t, d.checkDigest(rundir.Digest(t))
 }
 
+// otherStoredReading returns the trace as the run read it, if the trace of the trials may have other requests. It
+// returns nil otherwise, and if the trace cannot be read in that way.
+func (d *diagnoser) otherStoredReading() trace.Trace {
+	stored := d.run.Info.Traces
+	if d.options.setupRun != nil || len(stored) != 1 || d.hasGeneratedTraffic() {
+		return nil
+	}
+
+	_, content := d.trialBuilder.Trace(d.runPoint.Base).Report().Fingerprints()
+	if content == stored[0].Content {
+		return nil
+	}
+
+	t, err := d.openUnchanged()
+	if err != nil {
+		return nil
+	}
+	return t
+}
+
 // openStored reads the trace as the run did. A replay keeps only the names of its files, so they are
 // looked for beside its folder and in the working directory.
 func (d *diagnoser) openStored() (trace.Trace, error) {

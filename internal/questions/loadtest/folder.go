@@ -29,6 +29,7 @@ type Folder struct {
 	oldWrittenAt time.Time // when the last load in oldDir was written
 	record       sweepRecord
 	resumedLoads []*loadDir
+	resumeState  *work.ResumeState
 
 	firstRun  *rundir.Info // the first admitted run; later runs must have matching servers
 	firstDir  string
@@ -91,6 +92,15 @@ func (f *Folder) resume(loads []*loadDir) error {
 		return nil
 	}
 
+	var dirs []string
+	for _, load := range loads {
+		dirs = append(dirs, load.dir)
+	}
+	state, err := work.FindResumeState(dirs...)
+	if err != nil {
+		return err
+	}
+
 	earlier, err := readRecord(f.dir)
 	if err != nil {
 		return err
@@ -104,7 +114,7 @@ func (f *Folder) resume(loads []*loadDir) error {
 		// An incomplete load will be measured again, so its folder must be removable. A complete one is kept.
 		if !load.isComplete() {
 			err = load.checkRemovable()
-		} else if other := rundir.Later(load.dir); other != "" { // earlier versions overwrote load by load
+		} else if other := rundir.Later(load.dir); other != "" { // a replay began to overwrite this load
 			err = usererr.New("%s is from a later sweep than %s, so the folder may mix two", other, load.dir).
 				Remedy("Remove the loads of one sweep, or use --overwrite in place of --resume.")
 		} else {
@@ -116,6 +126,7 @@ func (f *Folder) resume(loads []*loadDir) error {
 	}
 
 	f.resumedLoads = loads
+	f.resumeState = state
 	f.record.Runs = earlier.Runs
 	f.record.SearchLengths = earlier.Work != nil && earlier.SearchLengths
 	return nil
@@ -139,13 +150,7 @@ func (f *Folder) matchLoad(load *loadDir, earlier *sweepRecord) error {
 func (f *Folder) Resumes() bool { return f.resumedLoads != nil }
 
 // Begun returns the choices, such as the cache salt, with which a resumed sweep began, or nil.
-func (f *Folder) Begun() *work.ResumeState {
-	var dirs []string
-	for _, load := range f.resumedLoads {
-		dirs = append(dirs, load.dir)
-	}
-	return work.FindResumeState(dirs...)
-}
+func (f *Folder) Begun() *work.ResumeState { return f.resumeState }
 
 // Admit records the servers of a replay, and returns an error if they do not match those of the first admitted replay.
 // dir is the replay's folder, for messages.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -36,8 +37,9 @@ func replayOf(t *testing.T, w *Work, load string) *rundir.Run {
 	return &rundir.Run{Info: rundir.Info{
 		Kind: rundir.KindLive, Config: settings, Traces: []rundir.Trace{w.trace},
 		Live: &rundir.Live{
-			Run:     s.Run,
-			Targets: []rundir.Target{{URL: storedAddress, Model: "m"}},
+			Run:        s.Run,
+			PromptSalt: live.SaltRun,
+			Targets:    []rundir.Target{{URL: storedAddress, Model: "m"}},
 		},
 	}}
 }
@@ -269,30 +271,14 @@ func TestAnInterruptedResumeKeepsTheFinishedResults(t *testing.T) {
 	}
 }
 
-func TestTheShortAnswersOfAnOlderLoadStillMiss(t *testing.T) {
-	for outputTokens, attainment := range map[int32]float64{20: 0, 200: 1} {
-		load := &loadDir{dir: t.TempDir()}
-		run := replayOf(t, newWork(), "2")
-		run.Summary.PerBucket = []metrics.BucketSummary{{Name: "default"}}
-		run.Summary.Measured = metrics.Measurement{Calls: 1, Good: 1}
-		run.Summary.Accounting = metrics.Accounting{InTrace: 1, Offered: 1, Completed: 1}
+func TestASweepOfVersion16IsNotResumed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "out")
+	folder := folderWithLoads(t, dir, false, "2")
+	older := replayOf(t, newWork(), "4")
+	older.Info.Tool.Version = "0.16.0"
+	storeRun(t, folder, "4", older)
 
-		draft, err := rundir.Create(load.dir, false)
-		mustSucceed(t, err)
-		requests, err := draft.Requests(rundir.Routing{Buckets: []string{"default"}})
-		mustSucceed(t, err)
-		mustSucceed(t, requests.Add(&metrics.Row{
-			Label: metrics.Label{Request: "a", Task: "a", Line: 1}, Status: metrics.Completed,
-			InputTokens: 10, OutputTokens: outputTokens, RequestedTokens: 200,
-		}))
-		mustSucceed(t, draft.Close(&run.Info, &run.Summary))
+	_, err := Open(dir, newWork(), true, false)
 
-		mustSucceed(t, load.openRun())
-		summary, _, err := ReadKept(load.run)
-		mustSucceed(t, err)
-
-		if !load.isComplete() || summary.Attainment() != attainment {
-			t.Errorf("a load with %d of 200 tokens attains %v", outputTokens, summary.Attainment())
-		}
-	}
+	checkError(t, "resuming", err, "begun before Reprise 0.17.0")
 }

@@ -154,7 +154,7 @@ type sweepRecord struct {
 	Runs []string `json:"runs"` // the names of its replays
 }
 
-// readRecord returns the record of a folder. The record is empty if the folder has none, as with earlier versions.
+// readRecord returns the record of a folder. The record is empty if the folder has none.
 func readRecord(dir string) (r sweepRecord, err error) {
 	path := filepath.Join(dir, recordFile)
 	text, err := os.ReadFile(path)

@@ -1,7 +1,7 @@
 // Package loadtest keeps the measurements of a live sweep, which replays one trace at several loads.
 //
 // A [Work] says what is measured. A [Folder] holds a run for each load, and never mixes the runs of two sweeps. The
-// runs are the measurements: [Work.Score] scores a run, whether it has just ended or an earlier version wrote it. The
+// runs are the measurements: [Work.Score] scores a run, whether it has just ended or an earlier command wrote it. The
 // caller sends the replays.
 package loadtest
 

@@ -445,19 +445,13 @@ func TestSeedsAreAdvisedOnlyWhereTheyCanGiveAVerdict(t *testing.T) {
 	}
 }
 
-func TestVersionsShowInTheirNamesOrInACorrectionOfOneSide(t *testing.T) {
+func TestOnlySimulationsOfTwoVersionsMixVersions(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(c *comparison, info *rundir.Info)
 		want   bool
 	}{
-		"one version":    {change: func(*comparison, *rundir.Info) {}},
-		"another name":   {change: func(_ *comparison, info *rundir.Info) { info.Tool.Version = "2" }, want: true},
-		"revised times":  {change: func(_ *comparison, info *rundir.Info) { info.RooflineRevision = 2 }, want: true},
-		"a slot's limit": {change: func(_ *comparison, info *rundir.Info) { info.SlotLimit = true }, want: true},
-		"another GPU": {change: func(c *comparison, info *rundir.Info) {
-			info.RooflineRevision = 2
-			c.Changed = []Difference{{What: "latency.gpu", Base: "h100", New: "4090"}}
-		}},
+		"one version":  {change: func(*comparison, *rundir.Info) {}},
+		"another name": {change: func(_ *comparison, info *rundir.Info) { info.Tool.Version = "2" }, want: true},
 		"live runs": {change: func(c *comparison, info *rundir.Info) {
 			info.Tool.Version = "2"
 			markLive(c)

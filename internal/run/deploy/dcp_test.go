@@ -103,14 +103,6 @@ func TestABlockSpansAllShardsOfTheContext(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "changed", changed.Engine.BlockSize, d.Engine.BlockSize/2)
 
-	stored := d.Stated()
-	stored.NumGPUBlocks = 77
-	again, err := d.Repeat(stored)
-	expect.NoError(t, err)
-	expect.Equal(t, "repeated: block", again.Engine.BlockSize, d.Engine.BlockSize)
-	expect.Equal(t, "repeated: longest request", again.Longest(), 76*d.Engine.BlockSize) // One block is reserved.
-	expect.Equal(t, "repeated: blocks that fit", again.Memory.Blocks, d.Memory.Blocks)
-
 	expect.Same(t, "priced", d.DCPFindings().Codes(), "[]")
 	for model, want := range map[string]string{"fixed": "[unpriced_dcp]", "table": "[]", "fitted": "[]"} {
 		d.Latency.Model = model

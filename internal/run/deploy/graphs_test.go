@@ -64,11 +64,10 @@ func TestOnlyRecentWorkersOfOneLauncherShareALatentHostCache(t *testing.T) {
 		facts      deploy.Facts
 		wantCopies float64
 	}{
-		"the newest":   {wantCopies: 1},
-		"0.27":         {facts: deploy.Facts{Version: "0.27.0"}, wantCopies: 1},
-		"0.26":         {facts: deploy.Facts{Version: "0.26.0"}, wantCopies: 8},
-		"Ray":          {facts: deploy.Facts{HasOtherExecutor: true}, wantCopies: 8},
-		"a stored run": {facts: deploy.Facts{Version: "0.26.0", HasEarlierSizes: true}, wantCopies: 1},
+		"the newest": {wantCopies: 1},
+		"0.27":       {facts: deploy.Facts{Version: "0.27.0"}, wantCopies: 1},
+		"0.26":       {facts: deploy.Facts{Version: "0.26.0"}, wantCopies: 8},
+		"Ray":        {facts: deploy.Facts{HasOtherExecutor: true}, wantCopies: 8},
 	} {
 		d := mustResolve(t, "vllm h200 deepseek-v3 8", func(s *serverSpec) { s.facts = c.facts })
 

@@ -163,18 +163,6 @@ func TestNoScheduleChangesUnnoticed(t *testing.T) {
 	expectGrid(t, grid, path)
 }
 
-// Version 0.14.0 wrote that file, so it must never be rewritten.
-func TestStoredRunsKeepTheirSchedules(t *testing.T) {
-	slow.Skip(t)
-
-	grid := formatGrid(t, func(spec Spec) string {
-		spec.HasEarlierSchedule = true
-		return gridCell(spec)
-	})
-
-	expectGrid(t, grid, "testdata/schedules-0.14.0.txt")
-}
-
 // A replay stores these settings, and its prediction simulates them.
 func TestRepeatableSettingsGiveTheSameSchedule(t *testing.T) {
 	slow.Skip(t)
@@ -182,7 +170,6 @@ func TestRepeatableSettingsGiveTheSameSchedule(t *testing.T) {
 	grid := formatGrid(t, func(spec Spec) string {
 		if prepared, err := Prepare(spec); err == nil {
 			spec = prepared.Repeatable()
-			spec.HasEarlierSchedule = !prepared.HasRevisedSchedule()
 		}
 		return gridCell(spec)
 	})

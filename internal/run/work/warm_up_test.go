@@ -1,13 +1,10 @@
 package work
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
-	"github.com/reprise-sim/reprise/rundir"
 )
 
 // Users get a default warm-up of 300 s. A time limit that ends the run keeps at most a quarter for the warm-up.
@@ -58,20 +55,6 @@ func TestGeneratedTrafficStoresItsWarmUpUnlessALimitMayDropIt(t *testing.T) {
 
 		expect.NoError(t, err)
 		expect.Equal(t, c.name, prepared.Repeatable().Window.WarmUp != nil, c.isStored)
-	}
-}
-
-func TestAFolderThatBeganWithoutAWarmUpResumesWithoutOne(t *testing.T) {
-	spec := specWith(t, `{"arrival": {"users": 2}, "limits": {"requests": 10}}`)
-	for config, wantS := range map[string]float64{`{"warm_up": {"seconds": 0}}`: 0, `{"warm_up": {"seconds": 300}}`: 300} {
-		dir := t.TempDir()
-		info := `{"live": {"workload": {}}, "config": {"metrics": ` + config + `}}`
-		expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.InfoFile), []byte(info), 0o644))
-
-		prepared, err := Prepare(FindResumeState(dir).Restore(spec))
-
-		expect.NoError(t, err)
-		expect.Equal(t, config, *prepared.Window.WarmUp.Seconds, wantS)
 	}
 }
 

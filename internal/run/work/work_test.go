@@ -101,9 +101,36 @@ func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
 	}
 }
 
+func TestOnlyReplaysSinceVersion17AreResumed(t *testing.T) {
+	folderOf := func(version, live string) string {
+		dir := t.TempDir()
+		info := fmt.Sprintf(`{"tool": {"version": %q}, "live": %s}`, version, live)
+		expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.InfoFile), []byte(info), 0o666))
+		return dir
+	}
+	const salted = `{"prompt_salt": "run"}`
+
+	for name, c := range map[string]struct {
+		dirs      []string
+		isRefused bool
+	}{
+		"0.9.0":                     {dirs: []string{folderOf("0.9.0", "{}")}, isRefused: true},
+		"0.16.0":                    {dirs: []string{folderOf("0.16.0", salted)}, isRefused: true},
+		"0.17.0":                    {dirs: []string{folderOf("0.17.0", salted)}},
+		"1.2.0":                     {dirs: []string{folderOf("1.2.0", salted)}},
+		"an older second run":       {dirs: []string{folderOf("0.18.0", salted), folderOf("0.16.0", salted)}, isRefused: true},
+		"0.18.0 with older prompts": {dirs: []string{folderOf("0.18.0", "{}")}, isRefused: true},
+		"an empty folder":           {dirs: []string{t.TempDir()}},
+	} {
+		_, err := FindResumeState(c.dirs...)
+
+		expect.Equal(t, name, err != nil, c.isRefused)
+	}
+}
+
 func FuzzFindBegun(f *testing.F) {
 	f.Add(`{"live": {}, "config": {"cache_salt": "task"}}`)
-	f.Add(`{"live": {"workload": {}}, "config": {"cache_salt": "run", "arrival": {"think_spread": 0.2}}}`)
+	f.Add(`{"live": {"prompt_salt": "run"}, "config": {"arrival": {"think_spread": 0.2}}}`)
 	f.Fuzz(func(t *testing.T, info string) {
 		dirWith := func(name, text string) string {
 			dir := t.TempDir()
@@ -113,10 +140,11 @@ func FuzzFindBegun(f *testing.F) {
 		finishedDir := dirWith(rundir.InfoFile, info)
 		killedDir := dirWith(rundir.JournalFile, `{"plan":{"Info":`+info+"}}\n")
 
-		finished := FindResumeState(finishedDir)
-		killed := FindResumeState(killedDir)
+		finished, finishedErr := FindResumeState(finishedDir)
+		killed, killedErr := FindResumeState(killedDir)
 		if json.Valid([]byte(info)) && utf8.ValidString(info) && !strings.Contains(info, "\n") {
 			expect.Equal(t, "the work of a killed replay", killed, finished)
+			expect.Equal(t, "its refusal", killedErr != nil, finishedErr != nil)
 		}
 	})
 }

@@ -49,15 +49,6 @@ func TestASectionEndsAtTheNextHeadingOfItsLevel(t *testing.T) {
 	expect.Equal(t, "section", got, section)
 }
 
-func TestAMergedPageKeepsItsName(t *testing.T) {
-	for _, name := range []string{"design/recommendations", "recommendations", "docs/design/recommendations.md"} {
-		section, err := manual.Read(name + "#too-few-tasks")
-
-		expect.NoError(t, err)
-		expect.Says(t, name, section, "# Too few tasks")
-	}
-}
-
 func TestEveryCommandInALinkPrintsAPage(t *testing.T) {
 	slow.Skip(t)
 	command := regexp.MustCompile(`\(reprise help manual ([^)]+)\)`)

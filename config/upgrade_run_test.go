@@ -1,0 +1,38 @@
+package config
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func TestARunWithoutDerivedKeysGetsAListOfThem(t *testing.T) {
+	const onGPU = `"engine": {"num_gpu_blocks": 900, "max_num_seqs": 8}, "latency": {"gpu": "h100-sxm"}`
+	for name, c := range map[string]struct {
+		config       string
+		stored, want []string
+	}{
+		"the cache of a named GPU": {config: `{` + onGPU + `}`, want: []string{storeRateKey, "engine.num_gpu_blocks"}},
+		"a cache without a GPU":    {config: `{"engine": {"num_gpu_blocks": 900}, "latency": {"gpu": ""}}`, want: []string{storeRateKey}},
+		"a list that is stored":    {config: `{` + onGPU + `}`, stored: []string{}, want: []string{}},
+		"pools": {
+			config: `{"engine": {"max_num_seqs": 8}, "cluster": {
+				"prefill": {"num_instances": 1, "engine": {"max_num_seqs": 8}},
+				"decode": {"num_instances": 1, "engine": {"max_num_seqs": 64}}}}`,
+			want: []string{storeRateKey, "cluster.prefill.engine.max_num_seqs"},
+		},
+		"a bucket with its own GPU": {
+			config: `{"engine": {"num_gpu_blocks": 900}, "cluster": {"buckets": [
+				{"engine": {"num_gpu_blocks": 500}},
+				{"engine": {"num_gpu_blocks": 500}, "latency": {"gpu": "l40s"}}]}}`,
+			want: []string{storeRateKey, "cluster.buckets.1.engine.num_gpu_blocks"},
+		},
+	} {
+		info := rundir.Info{Config: []byte(c.config), Derived: c.stored}
+
+		upgradeRun(&info)
+
+		expect.Equal(t, name, info.Derived, c.want)
+	}
+}
