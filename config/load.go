@@ -98,9 +98,7 @@ func readSources(sources Sources) (*Config, error) {
 		origin, _ := cfg.keyTracker.Origin(key)
 		return origin.Dir
 	})
-	if cfg.Cluster.USDPerGPUHour != nil {
-		cfg.pricedGPU = cfg.Latency.GPU
-	}
+	cfg.recordPricedGPUs()
 
 	if len(sources.Trace) > 0 {
 		cfg.keyTracker.Give("--trace", "trace.path", sources.Trace)

@@ -111,6 +111,7 @@ func relativeTo(dir, path string) string {
 // output.dir is unset so that repeating the run overwrites nothing.
 func (c *Config) portableJSON(plan *run.Plan) (json.RawMessage, error) {
 	stored := keys.Copy(*c)
+	stored.dropPricesOfOtherGPUs()
 	stored.Arrival.FromS = plan.Arrival.FromS
 	if c.pilotsInitialSize() {
 		stored.Cluster.NumInstances = new(plan.Pools[0].Instances)

@@ -22,6 +22,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			InstancesAssumed:      pool.HasAssumedSize,
 			Model:                 pool.ModelName(),
 			GPU:                   pool.GPUName(),
+			PricedGPU:             pool.PricedGPU,
 			TensorParallel:        layout.TP,
 			DataParallel:          layout.DP,
 			PipelineParallel:      layout.PP,

@@ -271,6 +271,7 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 	for i := range rows {
 		pools = append(pools, rows[i].Deployments()...)
 	}
+	sweep.DroppedPrices = metrics.DescribeDroppedPrices(pools)
 	sweep.Findings.Join(study.WarnOfMixedCalibrations(pools)...)
 	sweep.Findings.Join(hitRateFindings(&sweep.Rows)...)
 	if lacksWindows(rows) {

@@ -32,6 +32,8 @@ type Sweep struct {
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System; in a search, at the first given load
 	Load        *metrics.Load        `json:"load,omitempty"`        // the load of that trial, unless the load varies
 	Assumed     *metrics.Assumed     `json:"assumed,omitempty"`     // the assumed traffic of the first trial, if the load varies
+	// DroppedPrices names the GPUs that have no price, because that of the user's file is for another GPU.
+	DroppedPrices string `json:"dropped_prices,omitempty"`
 	// CostlyFlags is set only by a simulated search for the highest load of one fleet.
 	CostlyFlags *CostlyFlags `json:"costly_flags,omitempty"`
 	// HasStatedLength reports that the user has set a duration, a window or a time limit for a simulated search.
