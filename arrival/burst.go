@@ -8,8 +8,7 @@ import (
 
 func init() {
 	processKinds["burst"] = policyKind[ProcessSettings, Process]{
-		description: "everything at once",
-		build:       func(ProcessSettings, *setting.Problems) Process { return Burst{} },
+		build: func(ProcessSettings, *setting.Problems) Process { return Burst{} },
 	}
 }
 

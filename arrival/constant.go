@@ -4,8 +4,7 @@ import "github.com/reprise-sim/reprise/setting"
 
 func init() {
 	processKinds["constant"] = policyKind[ProcessSettings, Process]{
-		description: "evenly spaced",
-		required:    []string{"rate"},
+		required: []string{"rate"},
 		build: func(s ProcessSettings, p *setting.Problems) Process {
 			return Constant{PerSecond: validateRate(s, p)}
 		},

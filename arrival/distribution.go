@@ -12,16 +12,6 @@ type Distribution interface {
 	Expected() float64
 }
 
-// DistributionFunc is a function adapter that implements [Distribution] without a
-// known mean.
-type DistributionFunc func(r *Rand) float64
-
-// Draw implements [Distribution].
-func (f DistributionFunc) Draw(r *Rand) float64 { return f(r) }
-
-// Expected returns NaN: the mean is unknown.
-func (DistributionFunc) Expected() float64 { return math.NaN() }
-
 // Tokens rounds a draw to a token count of at least 1. Halves round up.
 func Tokens(draw float64) int32 {
 	return int32(min(max(math.Round(draw), 1), math.MaxInt32))

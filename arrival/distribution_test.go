@@ -102,7 +102,6 @@ func TestExpectedIsTheMean(t *testing.T) {
 		{mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1})), 2.5},
 		{mustSucceed(NewEmpirical([]float64{0, 10}, nil)), 5},
 		{Clipped{Of: Fixed{7}, Max: 5}, math.NaN()},
-		{DistributionFunc(func(*Rand) float64 { return 1 }), math.NaN()},
 	} {
 		got := c.d.Expected()
 

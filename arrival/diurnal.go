@@ -10,9 +10,8 @@ import (
 
 func init() {
 	processKinds["diurnal"] = policyKind[ProcessSettings, Process]{
-		description: "independent arrivals whose rate rises and falls once in each period",
-		required:    []string{"rate"},
-		optional:    []string{"amplitude", "period_s"},
+		required: []string{"rate"},
+		optional: []string{"amplitude", "period_s"},
 		build: func(s ProcessSettings, p *setting.Problems) Process {
 			amplitude, period := *cmp.Or(s.Amplitude, new(0.5)), *cmp.Or(s.PeriodS, new(86_400.0))
 			invalid.CheckFraction(p, amplitude >= 0 && amplitude <= 1,

@@ -11,9 +11,8 @@ import (
 
 func init() {
 	distributionKinds["empirical"] = policyKind[DistributionSettings, Distribution]{
-		description: "weighted draws from a list, clipped to min and max",
-		required:    []string{"values"},
-		optional:    []string{"weights", "min", "max"},
+		required: []string{"values"},
+		optional: []string{"weights", "min", "max"},
 		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			e, err := NewEmpirical(s.Values, s.Weights)
 			p.Add(err)

@@ -104,12 +104,6 @@ func ExampleClipped() {
 	// Output: 5 5 5 5
 }
 
-func ExampleDistributionFunc() {
-	coin := arrival.DistributionFunc(func(r *arrival.Rand) float64 { return float64(r.Below(2)) })
-	printDraws(coin)
-	// Output: 1 0 0 0
-}
-
 // Validation errors name the offending setting.
 func ExampleNewProcess() {
 	rate := 2.0

@@ -4,9 +4,8 @@ import "github.com/reprise-sim/reprise/setting"
 
 func init() {
 	distributionKinds["exponential"] = policyKind[DistributionSettings, Distribution]{
-		description: "exponential with a mean, clipped to min and max",
-		required:    []string{"mean"},
-		optional:    []string{"min", "max"},
+		required: []string{"mean"},
+		optional: []string{"min", "max"},
 		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			p.Check(*s.Mean >= 0, "mean", *s.Mean, "at least 0")
 			return clipToBounds(Exponential{Mean: *s.Mean}, s, p)

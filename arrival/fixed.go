@@ -4,8 +4,7 @@ import "github.com/reprise-sim/reprise/setting"
 
 func init() {
 	distributionKinds["fixed"] = policyKind[DistributionSettings, Distribution]{
-		description: "always the same",
-		required:    []string{"value"},
+		required: []string{"value"},
 		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			p.Check(*s.Value >= 0, "value", *s.Value, "at least 0")
 			return Fixed{Value: *s.Value}

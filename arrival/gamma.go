@@ -8,10 +8,9 @@ import (
 
 func init() {
 	processKinds["gamma"] = policyKind[ProcessSettings, Process]{
-		description: "gamma gaps: from bursty (cv above 1) through poisson (1) to even (0)",
-		required:    []string{"rate"},
-		optional:    []string{"smoothness", "cv"},
-		build:       newGamma,
+		required: []string{"rate"},
+		optional: []string{"smoothness", "cv"},
+		build:    newGamma,
 	}
 }
 

@@ -10,9 +10,8 @@ import (
 
 func init() {
 	distributionKinds["lognormal"] = policyKind[DistributionSettings, Distribution]{
-		description: "lognormal with mean and std of the numbers themselves, clipped to min and max",
-		required:    []string{"mean", "std"},
-		optional:    []string{"min", "max"},
+		required: []string{"mean", "std"},
+		optional: []string{"min", "max"},
 		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			mean, std := *s.Mean, *s.StdDev
 			p.Check(mean > 0, "mean", mean, "above 0")

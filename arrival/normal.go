@@ -4,9 +4,8 @@ import "github.com/reprise-sim/reprise/setting"
 
 func init() {
 	distributionKinds["normal"] = policyKind[DistributionSettings, Distribution]{
-		description: "normal with mean and std, clipped to min and max",
-		required:    []string{"mean", "std"},
-		optional:    []string{"min", "max"},
+		required: []string{"mean", "std"},
+		optional: []string{"min", "max"},
 		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			p.Check(*s.Mean >= 0, "mean", *s.Mean, "at least 0")
 			p.Check(*s.StdDev >= 0, "std", *s.StdDev, "at least 0")

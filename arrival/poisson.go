@@ -4,8 +4,7 @@ import "github.com/reprise-sim/reprise/setting"
 
 func init() {
 	processKinds["poisson"] = policyKind[ProcessSettings, Process]{
-		description: "independent arrivals: exponential gaps",
-		required:    []string{"rate"},
+		required: []string{"rate"},
 		build: func(s ProcessSettings, p *setting.Problems) Process {
 			return Poisson{PerSecond: validateRate(s, p)}
 		},

@@ -2,7 +2,6 @@ package arrival
 
 import (
 	"math"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -160,12 +159,4 @@ func errorText(err error) string {
 		return ""
 	}
 	return err.Error()
-}
-
-func TestEveryPolicyHasADescription(t *testing.T) {
-	for _, name := range append(Processes(), Distributions()...) {
-		if strings.TrimSpace(About(name)) == "" {
-			t.Errorf("%s has none", name)
-		}
-	}
 }

@@ -35,9 +35,8 @@ type DistributionSettings struct {
 
 // policyKind is a registered process or distribution.
 type policyKind[S, P any] struct {
-	description string
-	required    []string // parameters that must be set
-	optional    []string // parameters that may be set
+	required []string // parameters that must be set
+	optional []string // parameters that may be set
 	// build checks the values and builds the policy. It may assume that all required parameters are set.
 	build func(S, *setting.Problems) P
 }
@@ -49,16 +48,7 @@ var (
 )
 
 // Processes and Distributions return the sorted names of the registered policies.
-func Processes() []string     { return slices.Sorted(maps.Keys(processKinds)) }
-func Distributions() []string { return slices.Sorted(maps.Keys(distributionKinds)) }
-
-// About returns a one-line description of a process or distribution, or "" for an unknown name.
-func About(name string) string {
-	if k, ok := processKinds[name]; ok {
-		return k.description
-	}
-	return distributionKinds[name].description
-}
+func Processes() []string { return slices.Sorted(maps.Keys(processKinds)) }
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s ProcessSettings) Validate() error {

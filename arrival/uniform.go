@@ -10,9 +10,8 @@ import (
 
 func init() {
 	distributionKinds["uniform"] = policyKind[DistributionSettings, Distribution]{
-		description: "whole numbers from min to max, or within ± range_ratio of the mean",
-		optional:    []string{"min", "max", "mean", "range_ratio"},
-		build:       newUniform,
+		optional: []string{"min", "max", "mean", "range_ratio"},
+		build:    newUniform,
 	}
 }
 

@@ -20,7 +20,10 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 	for i := range n {
 		instances = append(instances, w.idleInstance(int32(i), ledger))
 	}
-	c := New(instances, p)
+	c, err := NewBucket(instances, Setup{Placement: p})
+	if err != nil {
+		t.Fatal(err)
+	}
 	left := w.calls
 	must := func(err error) {
 		if err != nil {

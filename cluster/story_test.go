@@ -164,7 +164,7 @@ func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) strin
 		td.Fatalf(t, "unknown placement %q", name)
 	}
 
-	s.cluster = New(s.instances, s.placement)
+	s.cluster, _ = NewBucket(s.instances, Setup{Placement: s.placement}) // only tiers can fail
 	return s.formatNextEvent()
 }
 

@@ -197,7 +197,8 @@ func scrapesOfARun(t *testing.T, store *promql.Store) []scrape {
 			Rank: engine.NewInstance(&settings, int(id)), Model: latency.Fixed{PrefillMs: 150, DecodeMs: 30}, Ledger: ledger,
 		})
 	}
-	pool := cluster.New([]*cluster.Instance{newInstance(0)}, routing.New(routing.Defaults(), 1))
+	placement := routing.New(routing.Defaults(), 1)
+	pool, _ := cluster.NewBucket([]*cluster.Instance{newInstance(0)}, cluster.Setup{Placement: placement}) // only tiers can fail
 	service := cluster.NewBuckets([]routing.Bucket{{Max: routing.Unlimited, BlockSize: 16}}, []*cluster.Cluster{pool},
 		cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger})
 	_, err := cluster.NewFleet(service, cluster.FleetSetup{

@@ -237,7 +237,7 @@ func (r *sglangRun) submitRequest(row int) {
 	prompt, output := r.tokenIDs(q.Prompt), r.tokenIDs(q.Output)
 	e := engine.Request{
 		Row: int32(row), ID: q.ID, Adapter: q.Adapter,
-		Prompt: tasks.PromptForAdapter(token.IDs(prompt), q.Adapter), Output: token.IDs(output),
+		Prompt: tasks.PromptInScope(token.IDs(prompt), tasks.ScopeOf("", q.Adapter)), Output: token.IDs(output),
 		InputTokens: int32(len(prompt)), MaxTokens: q.MaxNew, ClientLimit: q.MaxNew, IgnoreEOS: q.IgnoreEOS,
 	}
 	if q.Length < q.MaxNew && !q.IgnoreEOS {

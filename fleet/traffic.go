@@ -41,9 +41,6 @@ func TTFT(c *Completion) float64 { return c.TTFTMs }
 // TPOT is the mean time per output token in ms.
 func TPOT(c *Completion) float64 { return c.TPOTMs }
 
-// E2E is the time to the last token in ms.
-func E2E(c *Completion) float64 { return c.E2EMs }
-
 // HitRate is the fraction of the prompt that came from a cache.
 func HitRate(c *Completion) float64 { return float64(c.CachedTokens) / float64(c.InputTokens) }
 

@@ -41,7 +41,7 @@ func TestDamageCostsOneLine(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			result, err := record.Finish(s.journal, path, "")
+			result, err := record.Output{Path: path}.Finish(context.Background(), s.journal)
 
 			damagedLine := fmt.Sprint(": line ", 1+bytes.Count(whole[:at], []byte("\n")))
 			namesLine := err == nil && strings.Contains(fmt.Sprint(result.Incomplete), damagedLine)

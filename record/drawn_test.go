@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
@@ -338,7 +339,7 @@ func recordInVirtualTime(
 	journalPath := journalInVirtualTime(t, server, agent, changes...)
 
 	path := strings.TrimSuffix(journalPath, ".journal")
-	if _, err := record.Finish(journalPath, path, ""); err != nil {
+	if _, err := (record.Output{Path: path}).Finish(context.Background(), journalPath); err != nil {
 		t.Fatal(err)
 	}
 	return path

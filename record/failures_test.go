@@ -99,7 +99,7 @@ func TestNoTraceIsWrittenWithoutItsCallLog(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := record.Finish(s.journal, path, ""); err == nil {
+	if _, err := (record.Output{Path: path}).Finish(context.Background(), s.journal); err == nil {
 		t.Error("no error")
 	}
 
@@ -199,7 +199,7 @@ func TestAKilledRecordingKeepsFinishedCalls(t *testing.T) {
 	}
 
 	path := filepath.Join(t.TempDir(), "t.jsonl")
-	result, err := record.Finish(cut, path, "")
+	result, err := record.Output{Path: path}.Finish(context.Background(), cut)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -47,19 +46,6 @@ type Result struct {
 // was killed do not count, because their clients got no answer.
 func (r *Result) Loss() bool {
 	return r.Lost+r.Damaged+r.Missing-r.PlayOnly+r.Partial > 0
-}
-
-// Finish converts a journal to a trace at path, even if its recorder was killed. It also writes the
-// call log to path + [CallsSuffix], and any expert ids to a sidecar file. Expert ids missing from
-// responses are read from routesDir, the vLLM plug-in's folder, unless it is "". The journal is
-// kept.
-func Finish(journalPath, path, routesDir string) (*Result, error) {
-	return FinishContext(context.Background(), journalPath, path, routesDir)
-}
-
-// FinishContext is [Finish], but stops waiting for files in routesDir when ctx ends.
-func FinishContext(ctx context.Context, journalPath, path, routesDir string) (*Result, error) {
-	return Output{Path: path, RoutesDir: routesDir}.Finish(ctx, journalPath)
 }
 
 // Discard removes a finished journal and the server's route tables for it, once the trace is on disk.

@@ -24,7 +24,7 @@ var ErrNotWritten = errors.New("the trace is not written")
 // Output says where and how a recording is written. Its files appear only once all are complete.
 type Output struct {
 	Path      string
-	RoutesDir string // as in [Finish]
+	RoutesDir string // the vLLM plug-in's folder, with the expert ids that responses lack; "" for none
 	PauseTool string // if set, replaces the [Options.PauseTool] of the recording
 	// Protect keeps an existing file at Path if the recording has no calls, or if the recording is incomplete and the
 	// existing file is not. The recording is then written beside that file, to [Result.Path].
@@ -38,8 +38,12 @@ type Output struct {
 // indexingFraction is roughly the fraction of the work that indexing the journal takes.
 const indexingFraction = 0.25
 
-// Finish is like [FinishContext]. Its memory use grows with the number of calls, not with their size, except that
-// a task whose calls change their earlier prompts is held whole while it is written.
+// Finish converts a journal to a trace, even if its recorder was killed. It also writes the call log to Path +
+// [CallsSuffix], and any expert ids to a sidecar file. It stops waiting for files in RoutesDir when ctx ends. The
+// journal is kept.
+//
+// Its memory use grows with the number of calls, not with their size, except that a task whose calls change their
+// earlier prompts is held whole while it is written.
 func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error) {
 	j, err := journal.Open(journalPath, func(fraction float64) { o.reportProgress(indexingFraction * fraction) })
 	if err != nil {

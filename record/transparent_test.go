@@ -143,7 +143,7 @@ func TestNoByteIsChanged(t *testing.T) {
 	if err := recorder.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, err = record.Finish(filepath.Join(dir, "j"), filepath.Join(dir, "t.jsonl"), "")
+	_, err = record.Output{Path: filepath.Join(dir, "t.jsonl")}.Finish(context.Background(), filepath.Join(dir, "j"))
 	expect.NoError(t, err)
 }
 

@@ -3,6 +3,7 @@ package record_test
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -358,7 +359,7 @@ func (s *recordingSession) finish() (tasks []*trace.Task, result *record.Result,
 	s.stop()
 
 	path = filepath.Join(filepath.Dir(s.journal), "t.jsonl")
-	result, err := record.Finish(s.journal, path, s.routes)
+	result, err := record.Output{Path: path, RoutesDir: s.routes}.Finish(context.Background(), s.journal)
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -219,7 +219,7 @@ func TestRecordedClientsRunUnchanged(t *testing.T) {
 	check(err)
 	expectSameOutput(recorder)
 	check(recorder.Close(t.Context()))
-	r, err := record.Finish(path+".journal", path, "")
+	r, err := record.Output{Path: path}.Finish(context.Background(), path+".journal")
 	check(err)
 	expect.Equal(t, "tasks", r.Tasks, 3)
 	expect.Equal(t, "calls", r.Calls, 7)

@@ -5,6 +5,7 @@ package serve_test
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"io"
@@ -178,7 +179,7 @@ func (s *loopbackRig) recordChat(server, model string, stream bool) *record.Resu
 
 	proxy.Close()
 	recorder.Close(s.Context())
-	result, err := record.Finish(path+".journal", path, "")
+	result, err := record.Output{Path: path}.Finish(context.Background(), path+".journal")
 	if err != nil {
 		s.Fatal(err)
 	}

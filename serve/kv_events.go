@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -51,14 +50,9 @@ type kvMessage struct {
 // InstanceInTopic is the placeholder for the instance number in a topic.
 const InstanceInTopic = "{instance}"
 
-// NewKVEvents starts publishers for n instances on consecutive ports, beginning at an endpoint such
-// as tcp://127.0.0.1:5557 or tcp://*:5557. Port 0 picks a free port for each. The publishers stop
-// when ctx is done.
-func NewKVEvents(ctx context.Context, endpoint, topic string, n, blockSize int) (*KVEvents, error) {
-	return NewRankKVEvents(ctx, endpoint, topic, slices.Repeat([]int{1}, n), blockSize)
-}
-
-// NewRankKVEvents is [NewKVEvents] for instances with the given numbers of data-parallel ranks.
+// NewRankKVEvents starts publishers for instances with the given numbers of data-parallel ranks. They take consecutive
+// ports, beginning at an endpoint such as tcp://127.0.0.1:5557 or tcp://*:5557. Port 0 picks a free port for each. The
+// publishers stop when ctx is done.
 func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, blockSize int) (*KVEvents, error) {
 	host, port, err := parseEndpoint(endpoint)
 	if err != nil {

@@ -25,7 +25,7 @@ func startKVPublisher(t *testing.T, set ...string) (*runningServer, zmq4.Socket)
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	events, err := serve.NewKVEvents(ctx, "tcp://127.0.0.1:0", "kv@{instance}@m", 1, 4)
+	events, err := serve.NewRankKVEvents(ctx, "tcp://127.0.0.1:0", "kv@{instance}@m", []int{1}, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func TestHashesOfEventsAreKeys(t *testing.T) {
 func TestMissedEventsCanBeReplayed(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	events, err := serve.NewKVEvents(ctx, "tcp://127.0.0.1:0", "kv@{instance}@m", 1, 4)
+	events, err := serve.NewRankKVEvents(ctx, "tcp://127.0.0.1:0", "kv@{instance}@m", []int{1}, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +238,7 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 
 func TestAnEndpointIsChecked(t *testing.T) {
 	for _, endpoint := range []string{"", "127.0.0.1:1", "tcp://127.0.0.1", "tcp://127.0.0.1:x", "ipc://a:1"} {
-		if _, err := serve.NewKVEvents(t.Context(), endpoint, "", 1, 4); err == nil {
+		if _, err := serve.NewRankKVEvents(t.Context(), endpoint, "", []int{1}, 4); err == nil {
 			t.Errorf("%q was accepted", endpoint)
 		}
 	}

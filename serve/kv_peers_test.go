@@ -11,7 +11,7 @@ import (
 )
 
 func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
-	events, err := NewKVEvents(t.Context(), "tcp://127.0.0.1:0", "kv", 1, 16)
+	events, err := NewRankKVEvents(t.Context(), "tcp://127.0.0.1:0", "kv", []int{1}, 16)
 	if err != nil {
 		t.Fatal(err)
 	}

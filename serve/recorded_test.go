@@ -1,6 +1,7 @@
 package serve_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -113,7 +114,7 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 		t.Fatal(err)
 	}
 	file := journal + ".jsonl"
-	result, err := record.Finish(journal, file, "")
+	result, err := record.Output{Path: file}.Finish(context.Background(), journal)
 	if err != nil || result.WithIDs != 2 {
 		t.Fatalf("%+v, %v: want 2 calls with ids", result, err)
 	}

@@ -46,7 +46,8 @@ func (s simulationScene) newSteppedRun(t fatalReporter) *steppedRun {
 	o := &steppedRun{heard: map[int32][]float64{}, ends: map[int32]metrics.Status{}}
 	o.ended.tally = metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	ranges := []routing.Bucket{{Name: "default", Max: routing.Unlimited}}
-	service := cluster.NewBuckets(ranges, []*cluster.Cluster{cluster.New(instances, placement)},
+	pool, _ := cluster.NewBucket(instances, cluster.Setup{Placement: placement}) // only tiers can fail
+	service := cluster.NewBuckets(ranges, []*cluster.Cluster{pool},
 		cluster.ServiceSetup{Router: routing.NewGlobal(routing.GlobalDefaults()), Ledger: ledger})
 
 	o.Stepper = simulate.NewStepper(service, ledger, &o.ended, s.sampleMs, func(n simulate.News) {

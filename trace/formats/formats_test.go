@@ -157,9 +157,6 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 	for _, f := range formats.All() {
 		name := f.Name
 		if f.Create == nil {
-			if _, err := formats.Create(name, "x", trace.Header{}); err == nil {
-				t.Errorf("%s is written", name)
-			}
 			continue
 		}
 		if name == "aiperf-dag" || name == "tracev2" { // they hold no block ids; see checkWriters
@@ -171,7 +168,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := filepath.Join(t.TempDir(), "t.jsonl.zst")
-		sink, err := formats.Create(name, path, tr.Header())
+		sink, err := f.Create(path, tr.Header())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,10 +184,6 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 		if want := tracetest.FormatTasks(tasks[:50]); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
-	}
-
-	if _, err := formats.Create("moonlight", "x", trace.Header{}); err == nil {
-		t.Error("an unknown format is written")
 	}
 }
 

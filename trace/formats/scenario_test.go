@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,7 +84,9 @@ func checkWriters(t *testing.T, tr trace.Trace) {
 
 func roundTripTrace(t *testing.T, tr trace.Trace, format string) trace.Trace {
 	path := filepath.Join(t.TempDir(), "t")
-	sink, err := formats.Create(format, path, tr.Header())
+	all := formats.All()
+	i := slices.IndexFunc(all, func(f formats.Format) bool { return f.Name == format })
+	sink, err := all[i].Create(path, tr.Header())
 	if err == nil {
 		err = errors.Join(trace.Each(tr, sink.Write), sink.Close())
 	}

@@ -1,7 +1,7 @@
 // Package sheet reads request logs: one request per row, with arrival time and token counts in
 // columns found by name.
 //
-// [Open] reads gateway, database and spreadsheet exports, as tables or JSON objects. The rows carry no content.
+// [OpenWith] reads gateway, database and spreadsheet exports, as tables or JSON objects. The rows carry no content.
 // Sessions and cached tokens, if logged, show which prompts share a prefix. Other columns show which rows are not
 // requests. A column may also be a field of the JSON in a cell, or the name of a folder. Where an exporter's column
 // names mislead, its entry in exporters.go says what they mean. Gaps in a log are filled by the rules of

@@ -24,10 +24,7 @@ const (
 	JSONName = "json-log"
 )
 
-// Open validates the files and returns their trace.
-func Open(inputs []*trace.Input) (trace.Trace, error) { return OpenWith(inputs, Options{}) }
-
-// OpenWith is [Open] with options.
+// OpenWith validates the files and returns their trace.
 func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	format, err := newFormat(inputs, o)
 	if err != nil {

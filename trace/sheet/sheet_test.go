@@ -22,7 +22,7 @@ func openCSVTexts(t testing.TB, texts ...string) (trace.Trace, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Open(inputs)
+	return OpenWith(inputs, Options{})
 }
 
 // describeRequests formats each request's arrival in ms and its input and output tokens.

@@ -1,6 +1,7 @@
 package loadtest
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -56,7 +57,7 @@ func recordOnHosted(t *testing.T, habits gateway.Habits, members string) string 
 		expect.NoError(t, recorder.Close(t.Context()))
 	})
 
-	_, err := record.Finish(journal, path, "")
+	_, err := record.Output{Path: path}.Finish(context.Background(), journal)
 	expect.NoError(t, err)
 	return path
 }

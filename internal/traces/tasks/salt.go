@@ -39,11 +39,6 @@ func ScopeOf(salt, adapter string) string {
 // SaltedPrompt returns a call's prompt as a prefix cache sees it.
 func SaltedPrompt(n *trace.Node) *token.Seq { return PromptInScope(n.Input, CacheScope(n)) }
 
-// PromptForAdapter is like [SaltedPrompt] for a prompt that is not part of a trace.
-func PromptForAdapter(prompt *token.Seq, adapter string) *token.Seq {
-	return PromptInScope(prompt, ScopeOf("", adapter))
-}
-
 // PromptInScope makes a prompt's first token depend on a [CacheScope]. So prompts of different scopes have no common
 // prefix, and those of the same scope keep theirs.
 func PromptInScope(prompt *token.Seq, scope string) *token.Seq {
