@@ -43,7 +43,7 @@ Ids that the client makes up, and the order of parallel tool results, do not mat
 Claude Code and Codex need --tolerant, because their tool results hold times and random ids.
 Keep TRACE.calls.jsonl beside the trace: it holds the responses as they were sent.
 
-Exit codes: 0 every call was answered, 1 some were not in the recording.
+Exit codes: 0 every call was answered, 1 some were not in the recording, or the command made none.
 If the command fails, its status is the exit code.`,
 		Args: beforeAgentCommand(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -137,10 +137,23 @@ func (s playSession) playToAgent(command []string, playerLog *heldOutput) error 
 
 	server, serveErr := agent.serveUntilExit(s.listener, s.player)
 	playerLog.release()
-	if _, played, missed := s.player.Counts(); played+missed == 0 {
-		printRemark(s.stderr, "no call to a model reached the player. "+noCallRemedy(overrides))
+
+	playErr := appendError(s.finish(server, serveErr), s.checkCalled(overrides))
+	return appendError(agent.failure(), playErr)
+}
+
+// checkCalled fails a playback that no call has reached. It has tested nothing, and the agent may have called the real
+// service instead.
+func (s playSession) checkCalled(overrides agentenv.Overrides) error {
+	if _, played, missed := s.player.Counts(); played+missed > 0 {
+		return nil
 	}
-	return appendError(agent.failure(), s.finish(server, serveErr))
+
+	noCalls := usererr.New("no call to a model reached the player, so nothing was played").
+		Remedy("%s", noCallRemedy(overrides)).
+		Remedy("If these tests may rightly make no call, start record play without a command, " +
+			"and point them at its --listen address.")
+	return asRunFailure(noCalls)
 }
 
 func (s playSession) announce(howItEnds string) {
