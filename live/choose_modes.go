@@ -64,10 +64,35 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, header trace.Heade
 			usererr.This.To(TokensExact), header.Depth).
 			Remedy("Remove %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensExact))
 		return modeChoice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
-	case header.Depth < trace.Tokens:
+	case header.Depth < trace.Tokens || header.HasHashedIDs():
 		maxLevel = force.Lengths
 	}
 	return s.strongestModes(servers, maxLevel)
+}
+
+// checkHashedIDs refuses settings that force recorded tokens if the trace is a redacted copy, which has none.
+func (s *Settings) checkHashedIDs(header trace.Header) error {
+	if !header.HasHashedIDs() {
+		return nil
+	}
+
+	refusal := func(key, value string) error {
+		setting := usererr.This.To(value)
+		lacksIDs := usererr.New("%s needs the recorded token ids, but redaction has replaced them by hashes", setting).
+			Remedy("Remove %s, or replay a copy that trace redact has made with --ids=false.", setting)
+		return invalid.Setting(key, value, lacksIDs)
+	}
+
+	mode, err := force.Find(s.Force)
+	switch {
+	case s.Tokens == TokensExact:
+		return refusal("tokens", TokensExact)
+	case s.Experts == ExpertsExact:
+		return refusal("experts", ExpertsExact)
+	case err == nil && mode.Level() >= force.Tokens:
+		return refusal("force", s.Force)
+	}
+	return nil
 }
 
 // levelsOf lists the levels that each value of Settings.Tokens accepts, except auto.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/traces/prefixbreak"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -95,7 +98,19 @@ func (o Output) writeRecording(
 	if err != nil {
 		return nil, notWrittenError{files.Explain(err)}
 	}
+
+	if j.Start.Redacted && recording.Size.WithAnyIDs > 0 {
+		result.Notes = append(result.Notes, readableIDsNote(result.Path))
+	}
 	return result, nil
+}
+
+// readableIDsNote is for a redacted recording. It keeps its token ids, because it is their only copy, and recordings
+// with a salt each would share no prefixes.
+func readableIDsNote(path string) string {
+	folder, name := filepath.Split(path)
+	return fmt.Sprintf("token ids stay and can be decoded to text: reprise trace redact %s --out %s replaces them",
+		shell.Quote(path), shell.Quote(folder+"shared-"+name))
 }
 
 // notWrittenError makes an error match [ErrNotWritten] without changing its message.

@@ -7,9 +7,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -85,5 +87,20 @@ func TestRedactedRecordingsHoldNoText(t *testing.T) {
 	}
 	if result.WithIDs != 2 || !bytes.Contains(all, []byte(`"temperature":0.5`)) {
 		t.Errorf("ids or numeric parameters are missing: %+v", result)
+	}
+}
+
+func TestARedactedRecordingSaysHowToHideItsTokenIDs(t *testing.T) {
+	for _, isRedacted := range []bool{false, true} {
+		server := &fakeUpstream{answer: "hi", describes: true}
+		s := startRecorder(t, server, func(o *record.Options) { o.Redact = isRedacted })
+
+		s.post("/v1/completions", `{"prompt":"words"}`)
+		_, result, path := s.finish()
+
+		hasNote := slices.ContainsFunc(result.Notes, func(note string) bool {
+			return strings.HasPrefix(note, "token ids stay and can be decoded to text: reprise trace redact "+path+" --out ")
+		})
+		expect.Equal(t, "the note on the ids", hasNote, isRedacted)
 	}
 }

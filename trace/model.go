@@ -253,6 +253,8 @@ type Header struct {
 	Drafts *Drafts
 	// Date is the day on which a recording began, as YYYY-MM-DD in UTC; "" if unknown.
 	Date string
+	// SaltDigest identifies the salt with which redaction has hashed the token ids; "" if it has not.
+	SaltDigest string
 }
 
 // Reading holds a reader's assumptions about its files.

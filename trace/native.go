@@ -57,7 +57,12 @@ type nativeFormat struct{ nativeFiles }
 func (f *nativeFormat) Name() string { return Native }
 
 func (f *nativeFormat) NewReader() RowReader[nativeRow] {
-	return &nativeReader{format: f, rowByID: map[string]int32{}, turnsBySession: map[string]int32{}}
+	return &nativeReader{
+		format:         f,
+		hasIDsByFile:   map[*Input]bool{},
+		rowByID:        map[string]int32{},
+		turnsBySession: map[string]int32{},
+	}
 }
 
 // Begin reads the header of a file.
@@ -78,7 +83,7 @@ func (f *nativeFormat) Begin(first []byte, place Place) (bool, error) {
 
 var headerFields = []string{
 	"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template",
-	"source", "server", "drafts", "date", "incomplete", "doubt", "text_only", "rows",
+	"source", "server", "drafts", "date", "incomplete", "doubt", "text_only", "salt_digest", "rows",
 }
 
 // readHeader returns a header and the number of rows that it states, or 0.
@@ -111,6 +116,8 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 			h.Source = readOrigin(s)
 		case "text_only":
 			h.TextOnly = s.Bool(wantBool)
+		case "salt_digest":
+			h.SaltDigest = string(s.Text(wantText))
 		case "server":
 			h.Server = readServer(s)
 		case "drafts":

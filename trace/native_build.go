@@ -15,6 +15,7 @@ import (
 type nativeReader struct {
 	format       *nativeFormat
 	callsByDepth [3]int
+	hasIDsByFile map[*Input]bool // whether a call of the file has token ids
 	// reusesTokens is true if any call reuses another call's tokens.
 	reusesTokens bool
 

@@ -14,6 +14,10 @@ import (
 func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) error {
 	n := &t.Nodes[i]
 	n.InputTokens, n.OutputTokens = row.input.length, row.output.length
+	if row.input.depth == Tokens || row.output.depth == Tokens || n.retokenizedOutput() != nil {
+		r.hasIDsByFile[row.place.File] = true
+	}
+
 	switch row.output.depth {
 	case Tokens:
 		n.Output = slab.Seq(token.IDs(row.output.tokens))
@@ -151,6 +155,7 @@ func (r *nativeReader) Describe(h *Header, report *Report) error {
 		h.Source = source
 	}
 	h.Extended = r.reusesTokens
+	report.Notes = append(report.Notes, h.JoinSalts(r.saltDigests())...)
 
 	for _, in := range f.files {
 		report.Files[in.fileIndex].Mark = f.idPrefix(in)
@@ -184,4 +189,14 @@ func (r *nativeReader) Describe(h *Header, report *Report) error {
 			human.Count(float64(n)), human.Count(float64(report.Calls))))
 	}
 	return nil
+}
+
+// saltDigests returns the salt digest of each file that has token ids.
+func (r *nativeReader) saltDigests() (digests []string) {
+	for _, in := range r.format.files {
+		if r.hasIDsByFile[in] {
+			digests = append(digests, r.format.headerByFile[in].SaltDigest)
+		}
+	}
+	return digests
 }

@@ -87,6 +87,7 @@ func (w *Writer) writeHeader() error {
 	w.line.Optional("model", h.Model)
 	w.line.Optional("tokenizer", h.Tokenizer)
 	w.line.Optional("template", h.Template)
+	w.line.Optional("salt_digest", h.SaltDigest)
 
 	if h.Source != (Origin{}) {
 		w.line.Open("source", '{')

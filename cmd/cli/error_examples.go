@@ -85,7 +85,7 @@ var commonUses = map[string]commonUse{
 	"trace convert":  {example: []string{"reprise trace convert examples/gateway.csv --out native.jsonl"}},
 	"trace experts":  {example: []string{"reprise trace experts examples/moe/text.jsonl"}},
 	"trace info":     {example: []string{"reprise trace info examples/gateway.csv"}},
-	"trace redact":   {example: []string{"reprise trace redact examples/agents.jsonl --ids --out redacted.jsonl"}},
+	"trace redact":   {example: []string{"reprise trace redact examples/agents.jsonl --out redacted.jsonl"}},
 	"trace resample": {example: []string{"reprise trace resample examples/gateway.csv --seed 7 --out another.jsonl"}},
 	"trace scale":    {example: []string{"reprise trace scale 3 examples/gateway.csv --out triple.jsonl"}},
 	"trace slice":    {example: []string{"reprise trace slice examples/gateway.csv --tasks 100 --out first.jsonl"}},

@@ -87,7 +87,7 @@ If the command fails, its status is the exit code.`,
 		"the model's top-k, for expert ids that come without a shape (default: inferred from them)")
 	flags.IntVar(&f.maxCallMiB, "max-call-mib", record.DefaultMaxCallBytes>>20,
 		"largest request or response to record, in `MiB`")
-	flags.BoolVar(&f.redact, "redact", false, "omit messages, tool arguments and tool results")
+	flags.BoolVar(&f.redact, "redact", false, "omit messages, tool arguments and tool results; token ids stay readable")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.keepJournal, "keep-journal", false, "keep the journal after writing the trace")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")

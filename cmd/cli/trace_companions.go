@@ -46,13 +46,22 @@ func (f *traceOutputFlags) replaceWithCompanions(cmd *cobra.Command, write func(
 		return files.Explain(err)
 	}
 
-	// A recording that is edited in place keeps the companions that are not written anew.
+	// A recording that is edited in place keeps the companions that are not written anew, unless it is redacted.
 	isInPlace := checkNotAnInput(cmd, "out", f.path) != nil
 	var replacedSuffixes []string
-	if f.overwrite && !isInPlace {
+	if f.overwrite && (!isInPlace || f.dropsText) {
 		replacedSuffixes = append(experts.Suffixes(), record.CallsSuffix)
 	} else if _, err := os.Stat(experts.Path(files.Path())); err == nil {
 		replacedSuffixes = experts.Suffixes()
 	}
-	return asRunFailure(files.Publish(f.path, replacedSuffixes...))
+
+	callLog := f.path + record.CallsSuffix
+	_, callLogErr := os.Stat(callLog)
+	if err := files.Publish(f.path, replacedSuffixes...); err != nil {
+		return asRunFailure(err)
+	}
+	if f.dropsText && callLogErr == nil {
+		printRemark(cmd.ErrOrStderr(), callLog+": removed, because a log of calls can hold their text")
+	}
+	return nil
 }

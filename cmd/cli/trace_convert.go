@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -22,6 +22,15 @@ recording by replaying the trace through reprise record with every token forced.
   reprise trace convert native.jsonl.zst --to mooncake --out back.jsonl`,
 		Args: requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if redact && expertsFrom != "" {
+				return usererr.Conflict("--experts-from", "--redact").
+					Because("expert ids give the text away, so redaction drops them").
+					Remedy("Remove --redact. To keep all ids without the messages, then use trace redact with --ids=false.")
+			}
+			if redact {
+				return f.redact(cmd, args, defaultRedaction())
+			}
+
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
 				if expertsFrom != "" {
 					if err := f.out.openExpertsFrom(expertsFrom, t); err != nil {
@@ -29,9 +38,6 @@ recording by replaying the trace through reprise record with every token forced.
 					}
 				}
 
-				if redact {
-					return transform.Redact(t, "")
-				}
 				src, err := t.Tasks()
 				return src, asRunFailure(err)
 			})
@@ -41,6 +47,6 @@ recording by replaying the trace through reprise record with every token forced.
 	f.add(cmd)
 	cmd.Flags().StringVar(&expertsFrom, "experts-from", "",
 		"give each call the experts of the call with the same tokens in this `RECORDING`")
-	cmd.Flags().BoolVar(&redact, "redact", false, "omit messages, tool arguments and tool results")
+	cmd.Flags().BoolVar(&redact, "redact", false, "remove the text and hide the token ids, as trace redact does")
 	return cmd
 }

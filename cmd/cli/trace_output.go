@@ -26,6 +26,9 @@ type traceOutputFlags struct {
 	path, format      string
 	overwrite, strict bool
 	expertRoutes      *moe.Routes // if set, they replace the experts of the input
+
+	// For a redacted trace: which of the input's companions must not lie beside it.
+	dropsText, dropsExperts bool
 }
 
 func writableFormats() map[string]formats.Format {

@@ -16,6 +16,9 @@ import (
 func (f *traceOutputFlags) withExperts(
 	cmd *cobra.Command, dst trace.Sink, path string, inputFiles []trace.File,
 ) (trace.Sink, error) {
+	if f.dropsExperts {
+		return dst, nil
+	}
 	if f.expertRoutes != nil {
 		return f.expertRoutes.Along(dst, experts.Path(path))
 	}
@@ -33,6 +36,10 @@ func (f *traceOutputFlags) withExperts(
 			"the experts beside the trace stay behind: only a native trace file can keep expert ids")
 		return dst, file.Close()
 	}
+	if f.dropsText {
+		printRemark(cmd.ErrOrStderr(), "expert ids stay and may give the text away: trace redact --ids drops them")
+	}
+
 	sink, err := experts.Along(dst, experts.Path(path), file)
 	if err != nil {
 		return nil, errors.Join(err, dst.Abort())

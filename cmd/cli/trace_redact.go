@@ -1,42 +1,82 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
-	"github.com/reprise-sim/reprise/trace"
 )
 
 func newTraceRedact() *cobra.Command {
 	var f transformFlags
-	scrambleIDs, salt := false, ""
+	replacesIDs, salt := true, ""
 	cmd := &cobra.Command{
 		Use:   "redact FILE...",
 		Short: "Remove the text from a trace",
-		Long: `Remove messages, tool arguments, tool results and stop strings. Names, lengths, times and
-ids stay, so simulations and replays are as before.
+		Long: `Remove messages, tool arguments, tool results and stop strings. Token ids are replaced by
+hashes that no tokenizer can decode, and expert ids are dropped. Names, lengths, times and
+shared prefixes stay, so a simulation has the same cache hits. A replay sends made-up prompts.
 
-Anyone with the tokenizer can decode token ids. --ids scrambles them one to one.
-Token frequencies remain visible, so this does not stop a determined reader.`,
-		Example: `  reprise trace redact examples/mooncake.jsonl.gz --ids --out redacted.jsonl`,
+Copies that are made separately share prefixes only if they have the same --salt. Whoever
+knows or guesses the salt can recover the text.
+
+--ids=false keeps all ids, for a replay token for token. Anyone with the tokenizer can read
+such a copy. A trace without token ids keeps its block ids and expert ids, unless you give
+--ids or --salt.`,
+		Example: `  reprise trace redact examples/agents.jsonl --out redacted.jsonl`,
 		Args:    requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if scrambleIDs && salt == "" {
-				salt = rand.Text()
+			switch {
+			case !replacesIDs && salt != "":
+				return usererr.Conflict("--salt", "--ids=false").
+					Because("the salt only serves to replace the ids").
+					Remedy("Remove one of them.")
+			case !replacesIDs:
+				return f.redact(cmd, args, transform.Redaction{})
+			case salt != "" || cmd.Flags().Changed("ids"):
+				return f.redact(cmd, args, transform.Redaction{Salt: cmp.Or(salt, rand.Text())})
 			}
-			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
-				if salt == "" && t.Header().Depth == trace.Tokens {
-					printRemark(cmd.ErrOrStderr(), "token ids stay and can be decoded to text: --ids replaces them")
-				}
-				return transform.Redact(t, salt)
-			})
+			return f.redact(cmd, args, defaultRedaction())
 		},
 	}
 
-	cmd.Flags().BoolVar(&scrambleIDs, "ids", false, "also scramble token and block ids")
-	cmd.Flags().StringVar(&salt, "salt", "", "secret `text` for a repeatable result; implies --ids (default: random)")
+	cmd.Flags().BoolVar(&replacesIDs, "ids", true, "replace token and block ids; --ids=false keeps them readable")
+	cmd.Flags().StringVar(&salt, "salt", "", "secret `text` that gives the same ids each time (default: random)")
 	f.add(cmd)
 	return cmd
+}
+
+func defaultRedaction() transform.Redaction {
+	return transform.Redaction{Salt: rand.Text(), OnlyWithTokenIDs: true}
+}
+
+// redact reads a trace and writes its redacted copy.
+func (f *transformFlags) redact(cmd *cobra.Command, files []string, redaction transform.Redaction) error {
+	beginWriting, stop := abortUntilWriting(cmd.Context())
+	defer stop()
+
+	original, err := f.in.open(cmd, files)
+	if err != nil {
+		return err
+	}
+	redacted, err := transform.Redact(original, redaction)
+	if err != nil {
+		return err
+	}
+
+	if redacted.HasDecodableIDs {
+		printRemark(cmd.ErrOrStderr(), "token ids stay and can be decoded to text: --ids replaces them")
+	}
+	printRemark(cmd.ErrOrStderr(), original.Report().Remarks()...)
+
+	source, err := redacted.Tasks()
+	if err != nil {
+		return asRunFailure(err)
+	}
+	f.out.dropsText = true
+	f.out.dropsExperts = redacted.DropsExperts
+	return f.out.writeTrace(beginWriting(), cmd, redacted, source)
 }

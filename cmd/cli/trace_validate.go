@@ -58,24 +58,26 @@ type traceCheck struct {
 	Output      int64 `json:"output_tokens"`
 
 	infersPrefixes bool // the reader made up the ids of the blocks
+	hashesAllIDs   bool // no token id can be decoded
 }
 
 // traceReading describes how the files were interpreted.
 type traceReading struct {
-	Format    string         `json:"format"`
-	Depth     string         `json:"depth"`
-	BlockSize int            `json:"block_size,omitempty"`
-	IDs       string         `json:"ids,omitempty"`
-	IDsCover  string         `json:"ids_cover,omitempty"`
-	Unit      string         `json:"unit,omitempty"`
-	Origin    string         `json:"origin,omitempty"`
-	Prompts   string         `json:"prompts,omitempty"`
-	FirstMs   float64        `json:"first_ms"`
-	LastMs    float64        `json:"last_ms"`
-	Rows      int            `json:"rows"`
-	LeftOut   map[string]int `json:"left_out,omitempty"` // rows by reason
-	Notes     []string       `json:"notes,omitempty"`
-	NotRead   []string       `json:"not_read,omitempty"` // columns of a request log
+	Format     string         `json:"format"`
+	Depth      string         `json:"depth"`
+	BlockSize  int            `json:"block_size,omitempty"`
+	IDs        string         `json:"ids,omitempty"`
+	IDsCover   string         `json:"ids_cover,omitempty"`
+	SaltDigest string         `json:"salt_digest,omitempty"`
+	Unit       string         `json:"unit,omitempty"`
+	Origin     string         `json:"origin,omitempty"`
+	Prompts    string         `json:"prompts,omitempty"`
+	FirstMs    float64        `json:"first_ms"`
+	LastMs     float64        `json:"last_ms"`
+	Rows       int            `json:"rows"`
+	LeftOut    map[string]int `json:"left_out,omitempty"` // rows by reason
+	Notes      []string       `json:"notes,omitempty"`
+	NotRead    []string       `json:"not_read,omitempty"` // columns of a request log
 }
 
 const depthText = "text"
@@ -84,25 +86,27 @@ func newTraceCheck(t trace.Trace) traceCheck {
 	header, report := t.Header(), t.Report()
 	check := traceCheck{
 		traceReading: traceReading{
-			Format:    header.Format,
-			Depth:     header.Depth.String(),
-			BlockSize: header.BlockSize,
-			IDs:       header.IDs,
-			IDsCover:  header.IDsCover,
-			Unit:      header.Reading.Unit,
-			Origin:    header.Reading.Origin,
-			Prompts:   header.Reading.Prompts,
-			FirstMs:   report.FirstMs,
-			LastMs:    report.LastMs,
-			Rows:      report.Rows,
-			Notes:     report.Notes,
-			NotRead:   report.NotRead,
+			Format:     header.Format,
+			Depth:      header.Depth.String(),
+			BlockSize:  header.BlockSize,
+			IDs:        header.IDs,
+			IDsCover:   header.IDsCover,
+			SaltDigest: header.SaltDigest,
+			Unit:       header.Reading.Unit,
+			Origin:     header.Reading.Origin,
+			Prompts:    header.Reading.Prompts,
+			FirstMs:    report.FirstMs,
+			LastMs:     report.LastMs,
+			Rows:       report.Rows,
+			Notes:      report.Notes,
+			NotRead:    report.NotRead,
 		},
 		Tasks: report.Tasks, Calls: report.Calls, Untimed: report.Untimed, OutOfOrder: report.OutOfOrder,
 		InputTokens: report.InputTokens, Output: report.OutputTokens,
 
 		// Only the readers of logs and metrics sum up their assumptions. A log's own ids are global.
 		infersPrefixes: report.Summary != "" && header.IDs != trace.IDsGlobal,
+		hashesAllIDs:   header.HasOnlyHashedIDs(),
 	}
 	if header.TextOnly {
 		check.Depth = depthText
@@ -140,6 +144,8 @@ func printCheck(w io.Writer, check traceCheck, timeUnit string) {
 		depthText: "text",
 	}[check.Depth]
 	switch {
+	case check.Depth == "tokens" && check.hashesAllIDs:
+		content = ", with token ids that redaction has replaced by hashes"
 	case content != "":
 		content = ", with " + content
 	case check.infersPrefixes:

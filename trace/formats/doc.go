@@ -81,6 +81,9 @@
 // text before that field, without line ends. The files of one trace must agree on block ids, tokenizer and
 // template. Names from different sources get a prefix, as in file1:s1.
 //
+// salt_digest marks a redacted copy, whose token ids are hashes, and identifies their salt. A trace that was made of
+// files with different salts joins their digests with +, and has none for token ids that were not hashed.
+//
 // # Dependencies from times
 //
 // Where a format has sessions and times but no edges, readers apply these rules. Rules 3 to 6 mark

@@ -185,6 +185,7 @@ func (r *Result) Header() trace.Header {
 	h.Model = r.target.Name
 	h.Tokenizer = m.Digest()
 	h.Template = m.TemplateDigest()
+	h.SaltDigest = ""
 	h.BlockSize = 0
 	h.IDs = ""
 	h.IDsCover = ""

@@ -283,31 +283,6 @@ func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 	}
 }
 
-func TestASaltPermutesTheTokensAndDropsWhatDependsOnThem(t *testing.T) {
-	for _, salt := range []string{"", "salt"} {
-		ids := []uint32{0, 1, 2, 3, 4, 5, 6, 7}
-		task := &trace.Task{Nodes: []trace.Node{{
-			Input:       token.IDs(ids),
-			InputTokens: 8,
-			Extends:     -1,
-			Details:     &trace.Details{Sampling: []byte(`{"ids":[1]}`), Experts: &trace.Experts{}},
-		}}}
-
-		n := mustReadTasks(Redact(traceOf(task), salt))[0].Nodes[0]
-
-		got := n.Input.Leaf().Tokens
-		isUnsalted := salt == ""
-		wantSampling := ""
-		if isUnsalted {
-			wantSampling = `{"ids":[1]}`
-		}
-		expect.Equal(t, salt+": sampling", string(n.Details.Sampling), wantSampling)
-		expect.Equal(t, salt+": experts stay", n.Details.Experts != nil, isUnsalted)
-		expect.Equal(t, salt+": ids stay", slices.Equal(got, ids), isUnsalted)
-		expect.Same(t, salt, slices.Sorted(slices.Values(got)), ids)
-	}
-}
-
 func TestADeeperPromptKeepsOnlyTheIDsThatItsTokensNeed(t *testing.T) {
 	threeBlocks := token.Blocks([]uint64{1, 2, 3}, 4, 10, 0)
 	twoBlocks := token.Blocks([]uint64{1, 2}, 4, 8, 0)

@@ -46,16 +46,29 @@ func Mix(traces []trace.Trace, labels []string, o MixOptions) (trace.Trace, erro
 		}
 	}
 
+	var saltDigests []string
 	for i, t := range traces {
-		if err := trace.Each(t, func(task *trace.Task) error { mixed.noteNames(i, task); return nil }); err != nil {
+		hasTokenIDs := false
+		err := trace.Each(t, func(task *trace.Task) error {
+			mixed.noteNames(i, task)
+			hasTokenIDs = hasTokenIDs || len(vocabulary(task)) > 0
+			return nil
+		})
+		if err != nil {
 			return nil, err
 		}
+		if hasTokenIDs {
+			saltDigests = append(saltDigests, t.Header().SaltDigest)
+		}
+
 		mixed.Counts.Notes = append(mixed.Counts.Notes, t.Report().RemarksOn(labels[i])...)
 		for _, f := range t.Report().Files {
 			f.Mark = mixed.namePrefixes[i] + f.Mark
 			mixed.Counts.Files = append(mixed.Counts.Files, f)
 		}
 	}
+
+	mixed.Counts.Notes = append(mixed.Counts.Notes, mixed.Head.JoinSalts(saltDigests)...)
 	return mixed, nil
 }
 

@@ -2,7 +2,7 @@ package transform
 
 import (
 	"encoding/json"
-	"slices"
+	"errors"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -14,61 +14,166 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Redact removes messages, tool arguments, tool results and the text in sampling settings. With a salt
-// it also replaces ids, one to one; token ids stay within the trace's vocabulary. It then drops expert
-// ids too, since they depend on the tokens.
-func Redact(t trace.Trace, salt string) (trace.Source, error) {
+// Redaction says what [Redact] does to the ids of a trace.
+type Redaction struct {
+	// Salt is the secret on which all new ids depend. Without one, the ids stay, and so do the expert ids.
+	Salt string
+	// OnlyWithTokenIDs leaves the block ids and the expert ids alone if the trace has no token ids.
+	OnlyWithTokenIDs bool
+}
+
+// Redacted is the result of [Redact].
+type Redacted struct {
+	tasks.Derived
+	DropsExperts    bool
+	HasDecodableIDs bool // a tokenizer can turn some of its token ids into text
+}
+
+// Redact returns a trace without messages, tool arguments, tool results and the text in sampling settings.
+//
+// With a salt, nothing is left from which the text could be decoded. Each token id becomes a hash of its prefix (see
+// [redactionKey]), and block ids are replaced one to one. Expert ids and the ids in sampling settings are dropped.
+func Redact(t trace.Trace, r Redaction) (*Redacted, error) {
 	if t.Header().TextOnly {
 		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").
 			Remedy(tokenizerRemedy)
 	}
 
-	cipher := idCipher{
-		key:     token.Identity(salt),
-		mapping: map[uint32]uint32{},
-		isTaken: map[uint32]bool{},
+	hasIDs, err := hasTokenIDs(t)
+	if err != nil {
+		return nil, err
 	}
-	if salt != "" {
-		err := trace.Each(t, func(task *trace.Task) error {
-			cipher.maxID = slices.Max(append(vocabulary(task), cipher.maxID))
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	src, err := t.Tasks()
+	redactor, err := newRedactor(r, hasIDs)
 	if err != nil {
 		return nil, err
 	}
 
-	var cacheSalts tasks.SaltAliases
-	return tasks.Map(trace.Redact(src), func(task *trace.Task) bool {
-		for i := range task.Nodes {
-			if d := task.Nodes[i].Details; d != nil {
-				d.Sampling = numericSettings(d.Sampling, salt == "", &cacheSalts)
-				if salt != "" {
-					d.Experts = nil
-				}
-			}
+	redacted := &Redacted{DropsExperts: redactor.replacesIDs}
+	redacted.Head = redactor.redactHeader(t.Header())
+	redacted.HasDecodableIDs = hasIDs && !redacted.Head.HasOnlyHashedIDs()
+	redacted.Counts = *t.Report()
+	redacted.Open = func() (trace.Source, error) {
+		source, err := t.Tasks()
+		if err != nil {
+			return nil, err
 		}
-		if salt != "" {
-			rewriteTask(task, sameName, nil, cipher.mapLeaf)
+		return tasks.Map(trace.Redact(source), func(task *trace.Task) bool {
+			redactor.redactTask(task)
+			return true
+		}), nil
+	}
+	return redacted, nil
+}
+
+var errHasTokenIDs = errors.New("a call has token ids")
+
+// hasTokenIDs reports whether any prompt or output of a trace has token ids. The header's depth does not tell: it
+// ignores outputs, and is that of blocks if some prompts have block ids.
+func hasTokenIDs(t trace.Trace) (bool, error) {
+	err := trace.Each(t, func(task *trace.Task) error {
+		if len(vocabulary(task)) > 0 {
+			return errHasTokenIDs
 		}
-		return true
-	}), nil
+		return nil
+	})
+	if errors.Is(err, errHasTokenIDs) {
+		return true, nil
+	}
+	return false, err
+}
+
+// redactor redacts what [trace.Redact] leaves of a trace.
+type redactor struct {
+	keepsSamplingIDs bool
+	replacesIDs      bool          // the ids of prompts and outputs
+	blockScope       uint64        // from which new block ids are derived
+	key              *redactionKey // nil unless there are token ids to replace
+
+	// cacheSaltAlias returns the JSON string that replaces a call's cache salt.
+	cacheSaltAlias func(cacheSalt string) string
+}
+
+func newRedactor(r Redaction, hasTokenIDs bool) (result *redactor, err error) {
+	result = &redactor{
+		keepsSamplingIDs: r.Salt == "",
+		replacesIDs:      r.Salt != "" && (hasTokenIDs || !r.OnlyWithTokenIDs),
+		blockScope:       token.Identity(r.Salt),
+		cacheSaltAlias:   new(tasks.SaltAliases).JSON,
+	}
+	if !result.replacesIDs || !hasTokenIDs {
+		return result, nil
+	}
+
+	result.key, err = newRedactionKey(r.Salt)
+	if err != nil {
+		return nil, err
+	}
+
+	// Numbers would join the first tenants of all files that have this salt.
+	result.cacheSaltAlias = func(cacheSalt string) string {
+		return `"redacted-` + result.key.digest("cache salt", cacheSalt) + `"`
+	}
+	return result, nil
+}
+
+func (r *redactor) redactHeader(h trace.Header) trace.Header {
+	if r.key == nil {
+		return h
+	}
+
+	// Ids that are hashed a second time equal no others, so their digest depends on the first salt too.
+	h.SaltDigest = r.key.digest("salt", h.SaltDigest)
+
+	// The digest of the source covers its text, and would confirm a guess of it.
+	if h.Source.Digest != "" {
+		h.Source.Digest = "hmac-sha256:" + r.key.digest("source", h.Source.Digest)
+	}
+	return h
+}
+
+func (r *redactor) redactTask(task *trace.Task) {
+	for i := range task.Nodes {
+		details := task.Nodes[i].Details
+		if details == nil {
+			continue
+		}
+
+		details.Sampling = numericSettings(details.Sampling, r.keepsSamplingIDs, r.cacheSaltAlias)
+		if r.replacesIDs {
+			details.Experts = nil // they depend on the tokens, and so can give them away
+		}
+	}
+
+	if r.replacesIDs {
+		r.replaceIDs(task)
+	}
+}
+
+func (r *redactor) replaceIDs(task *trace.Task) {
+	var prompts []hashedPrompt
+	if r.key != nil {
+		prompts = r.key.hashPrompts(task)
+	}
+
+	newBlockID := func(_ int, id uint64) uint64 { return tasks.BlockID(r.blockScope, id) }
+	rewriteTask(task, sameName, nil, func(node, position int, leaf token.Leaf) token.Leaf {
+		leaf.BlockIDs = mapIDs(leaf.BlockIDs, newBlockID)
+		if len(leaf.Tokens) > 0 {
+			leaf.Tokens = r.key.hashedIDs(prompts[node].hashOfFirst(position), leaf.Tokens)
+		}
+		return leaf
+	})
 }
 
 var onlyIDs = lazyregexp.New(`^(\[[\d\s,]*\]|\{(\s*"\d+"\s*:[-\d.\s]+,?)*\})$`)
 
 // numericSettings keeps the numbers and booleans of a sampling object, and with keepIDs also its lists and
 // maps of token ids. A cache salt is replaced by its alias.
-func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSalts *tasks.SaltAliases) json.RawMessage {
+func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSaltAlias func(string) string) json.RawMessage {
 	var fields []string
 	for key, v := range gjson.ParseBytes(sampling).ForEach {
 		if key.Str == tasks.SaltField && v.Str != "" {
-			fields = append(fields, key.Raw+":"+cacheSalts.JSON(v.Str))
+			fields = append(fields, key.Raw+":"+cacheSaltAlias(v.Str))
 		} else if key.Type == gjson.String &&
 			(v.Type == gjson.Number || v.IsBool() || (keepIDs && onlyIDs.MatchString(v.Raw))) {
 			fields = append(fields, key.Raw+":"+v.Raw)
@@ -79,32 +184,4 @@ func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSalts *tasks.S
 		return nil
 	}
 	return json.RawMessage("{" + strings.Join(fields, ",") + "}")
-}
-
-// idCipher is a permutation of the token ids up to maxID, drawn as ids appear.
-type idCipher struct {
-	key     uint64
-	maxID   uint32
-	mapping map[uint32]uint32
-	isTaken map[uint32]bool
-}
-
-func (c *idCipher) mapLeaf(_, _ int, l token.Leaf) token.Leaf {
-	l.BlockIDs = mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
-		return tasks.BlockID(c.key, id)
-	})
-	l.Tokens = mapIDs(l.Tokens, func(_ int, id uint32) uint32 {
-		newID, ok := c.mapping[id]
-		for h := uint64(id); !ok; {
-			h = tasks.BlockID(c.key, h)
-			newID = uint32(h % (uint64(c.maxID) + 1))
-			if !c.isTaken[newID] {
-				c.mapping[id] = newID
-				c.isTaken[newID] = true
-				ok = true
-			}
-		}
-		return newID
-	})
-	return l
 }

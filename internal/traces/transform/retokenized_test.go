@@ -23,10 +23,12 @@ func TestRedactionLeavesNoIDOfARetokenizedOutput(t *testing.T) {
 		return task.Nodes[0]
 	}
 
-	scrambled := firstCall(Redact(original, "salt"))
+	redacted, err := Redact(original, Redaction{Salt: "salt"})
+	expect.NoError(t, err)
+	scrambled := firstCall(redacted.Tasks())
 	withoutPrompts := firstCall(WithoutPrompts(original))
 
 	expect.Equal(t, "the ids are the old ones", slices.Equal(scrambled.Details.RetokenizedOutput, ids), false)
-	expect.Equal(t, "they change as the prompt's do", scrambled.Details.RetokenizedOutput, scrambled.Input.Leaf().Tokens)
+	expect.Equal(t, "their number", len(scrambled.Details.RetokenizedOutput), len(ids))
 	expect.Equal(t, "ids without prompts", len(withoutPrompts.Details.RetokenizedOutput), 0)
 }

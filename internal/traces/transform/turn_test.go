@@ -140,7 +140,7 @@ func TestResamplingKeepsBurstsAndFollowsItsSeed(t *testing.T) {
 func TestSaltedIDsPreserveSharing(t *testing.T) {
 	for _, blockSize := range []int{0, 16} {
 		agents := randomAgentTrace(t, 1, 6, blockSize)
-		salted := saveAndReopen(t, agents, mustGet(transform.Redact(agents, "salt")))
+		salted := redactAndReopen(t, agents, transform.Redaction{Salt: "salt"})
 
 		if !reflect.DeepEqual(sharingStats(salted), sharingStats(agents)) {
 			t.Errorf("sharing %+v, want %+v", sharingStats(salted), sharingStats(agents))

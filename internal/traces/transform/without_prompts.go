@@ -12,7 +12,11 @@ import (
 // text as [Redact] does. Each token id becomes the number of the first call whose context began with the same tokens up
 // to there. Two contexts thus share exactly the prefix that they shared before, and nothing else is left of them.
 func WithoutPrompts(t trace.Trace) (trace.Source, error) {
-	redacted, err := Redact(t, "")
+	withoutText, err := Redact(t, Redaction{})
+	if err != nil {
+		return nil, err
+	}
+	redacted, err := withoutText.Tasks()
 	if err != nil || t.Header().Depth != trace.Tokens {
 		return redacted, err
 	}

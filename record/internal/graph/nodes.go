@@ -60,6 +60,9 @@ func (s *Size) add(nodes []*pendingNode) {
 		if node.isRetokenized() {
 			s.Retokenized++
 		}
+		if node.promptState == hasIDs || node.hasOutputIDs() {
+			s.WithAnyIDs++
+		}
 	}
 }
 
