@@ -264,8 +264,8 @@ func TestHeldOutErrorsReachTheirTargets(t *testing.T) {
 		{experts: true, mean: 15},
 	} {
 		sum, runs := 0.0, 0
-		for _, row := range roofline.Calibrations() {
-			if row.Engine != "vllm-0.12" && row.Experts == c.experts {
+		for _, engine := range roofline.Engines() {
+			if row, ok := roofline.Common(engine.Name, c.experts); ok && engine.Name != "vllm-0.12" {
 				sum += float64(row.Runs) * row.MAPE
 				runs += row.Runs
 			}

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/profile"
-	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
 // The laws were fitted to prompts of up to 16,384 tokens without cached ones.
@@ -40,7 +39,7 @@ func TestLawsHoldForLongContexts(t *testing.T) {
 	}
 }
 
-// For each kind of load, the weighted parts that the fit uses sum to the simulated time.
+// For each kind of load, the parts that the fit uses sum to the simulated time.
 func TestPartsAddUpToTheSimulatedTimes(t *testing.T) {
 	const head = "source,hardware,model,engine,mode,arrival,isl,osl,num_requests,rate_rps,concurrency,metric,stat,value,unit\n"
 	for _, load := range []string{"vllm,agg,all-at-once,20000,20,6,,", "sglang,agg,poisson,20000,20,6,10,", "trtllm,agg,closed-loop,500,20,,,4"} {
@@ -49,19 +48,14 @@ func TestPartsAddUpToTheSimulatedTimes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, _ := Deploy(cases[0])
-		s.Calibrate(true)
 
-		f, ok := FeaturesAt(cases[0], s)
-		outcomes := predictCase(t.Context(), cases[0], Options{Calibrated: true})
-		if !ok {
-			t.Fatal(load, outcomes[0].LeftOut)
-		}
-
-		for i, sample := range []fit.Sample{f.Token, f.First, f.Run} {
-			sum := sample.Predict(append(s.Factors[:], s.FrontMs/roofline.FrontMs))
-			if !(math.Abs(sum/outcomes[i].Predicted-1) < 1e-6) {
-				t.Errorf("%s: parts %v, simulated %+v", load, sum, outcomes[i])
+		for _, o := range predictCase(t.Context(), cases[0], Options{Calibrated: true, Split: true}) {
+			if o.Split == nil {
+				t.Fatal(load, o.LeftOut)
+			}
+			sumMs := o.Split.FrontMs + o.Split.OtherMs + o.Split.PassMs
+			if !(math.Abs(sumMs/o.Predicted-1) < 1e-6) || !(o.Split.Pools[0].Parts.Ms() > 0) {
+				t.Errorf("%s: parts %+v, simulated %+v", load, o.Split, o)
 			}
 		}
 	}

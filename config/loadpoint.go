@@ -5,12 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"path/filepath"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/repeats"
@@ -28,9 +26,6 @@ import (
 type LoadPoint struct {
 	Dir      string
 	Requests []fit.Request // completed requests, in arrival order
-	LeftOut  int           // number of incomplete calls
-	// Cached is the fraction of prompt tokens served from the prefix cache, or NaN if unknown.
-	Cached float64
 
 	config *Config
 	calls  trace.Trace // one task for each completed call, at its arrival in the run
@@ -118,16 +113,6 @@ func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trac
 	return trace.Of(input.Header(), calls...), err
 }
 
-// Config returns the servers' configuration.
-func (p *LoadPoint) Config() *Config { return p.config }
-
-// Deployment returns the server settings that a latency model needs.
-func (p *LoadPoint) Deployment() latency.Deployment {
-	server := deploy.Server(p.config.Engine)
-	server.Unpadded = p.config.serverSync().behaviour(metrics.Aggregated).Unpadded
-	return server
-}
-
 // readRequests loads a run's completed requests into p, and returns their arrival times by hashed id.
 func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, err error) {
 	rows, err := r.Requests()
@@ -137,7 +122,6 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 	defer rows.Close()
 
 	arrivals = map[uint64]float64{}
-	cacheHits := cacheHitCounter{}
 	for {
 		var row rundir.Record
 		err = rows.Next(&row)
@@ -147,7 +131,6 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 			return nil, err
 		}
 		if row.Status != metrics.Completed {
-			p.LeftOut++
 			continue
 		}
 
@@ -159,10 +142,8 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 			E2EMs:  row.E2EMs,
 			ID:     id,
 		})
-		cacheHits.add(row.Admissions > 0, row.CachedTokens, row.InputTokens)
 	}
 
-	p.Cached = cacheHits.hitRate()
 	if len(p.Requests) == 0 {
 		return nil, usererr.New("no request completed in this run").At(p.Dir).
 			Remedy("Leave it out, or measure it again.")
@@ -170,28 +151,9 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 	return arrivals, nil
 }
 
-// Simulate runs the calls again, timed by m, with requestUs of front-end time per request.
-func (p *LoadPoint) Simulate(
-	ctx context.Context, m latency.Model, requestUs float64,
-) (requests []fit.Request, cached float64, err error) {
-	return p.simulate(ctx, m, func(l *latency.Settings) { l.RequestUs, l.PromptTokenUs = &requestUs, nil })
-}
-
-// SimulateFitted reruns the calls with a model that already includes host and front-end time.
-func (p *LoadPoint) SimulateFitted(ctx context.Context, m latency.Model) ([]fit.Request, error) {
-	requests, _, err := p.simulate(ctx, m, func(l *latency.Settings) {
-		l.RequestUs = nil
-		l.PromptTokenUs = nil
-		l.HostUs = 0
-	})
-	return requests, err
-}
-
-// simulate runs the calls again. Each pool that uses the common engine is timed by m, and has its latency settings
-// changed by the function adjust.
-func (p *LoadPoint) simulate(
-	ctx context.Context, m latency.Model, adjust func(*latency.Settings),
-) (requests []fit.Request, cached float64, err error) {
+// SimulateFitted reruns the calls with a model that already includes host and front-end time. It times each pool that
+// uses the common engine.
+func (p *LoadPoint) SimulateFitted(ctx context.Context, m latency.Model) (requests []fit.Request, err error) {
 	plan := p.config.Plan()
 	plan.Arrival = workload.Defaults()
 	plan.Limits = workload.Limits{}
@@ -201,11 +163,13 @@ func (p *LoadPoint) simulate(
 	for i, pool := range p.config.pools() {
 		if !pool.statesEngine() {
 			plan.Pools[i].Model = m
-			adjust(&plan.Pools[i].Latency)
+			settings := &plan.Pools[i].Latency
+			settings.RequestUs = nil
+			settings.PromptTokenUs = nil
+			settings.HostUs = 0
 		}
 	}
 
-	var cacheHits cacheHitCounter
 	var incompleteErr error
 	_, err = run.Rows(ctx, plan, p.calls, run.Options{Row: func(r *metrics.Row) {
 		if r.Status != metrics.Completed && incompleteErr == nil {
@@ -221,27 +185,10 @@ func (p *LoadPoint) simulate(
 			Prompt:  r.InputTokens,
 			QueueMs: r.QueueMs(),
 		})
-		cacheHits.add(true, r.CachedTokens, r.InputTokens)
 	}})
 
 	if err := cmp.Or(p.config.explainRunError(err), incompleteErr); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	return requests, cacheHits.hitRate(), nil
-}
-
-type cacheHitCounter struct{ cachedTokens, promptTokens int64 }
-
-func (c *cacheHitCounter) add(known bool, cachedTokens, promptTokens int32) {
-	if known {
-		c.cachedTokens, c.promptTokens = c.cachedTokens+int64(cachedTokens), c.promptTokens+int64(promptTokens)
-	}
-}
-
-// hitRate returns NaN if no tokens were counted.
-func (c *cacheHitCounter) hitRate() float64 {
-	if c.promptTokens == 0 {
-		return math.NaN()
-	}
-	return float64(c.cachedTokens) / float64(c.promptTokens)
+	return requests, nil
 }

@@ -103,14 +103,6 @@ func (q *quantConfig) quotedMethod() string {
 	return fmt.Sprintf("%q", strings.TrimSpace(q.Method+" "+q.Algorithm))
 }
 
-// ReadQuantization parses ModelOpt's hf_quant_config.json and returns the weight formats for m. file
-// is used in errors.
-func ReadQuantization(file string, text []byte, m *Model) (Weights, error) {
-	quantized := *m
-	err := quantized.Quantize(file, text)
-	return quantized.Weights, err
-}
-
 // Quantize sets the formats of weights and KV cache from a hf_quant_config.json.
 func (m *Model) Quantize(file string, text []byte) error {
 	var outer struct {

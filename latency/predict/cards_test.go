@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -129,9 +128,7 @@ func TestTermsAreMeasuredForOneUseOfGraphs(t *testing.T) {
 	} {
 		s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: c.weights})
 		s.GraphTokens = c.graphs
-		for _, loader := range []*Loader{{}, {FactorOnly: true}} {
-			expect.Same(t, c.weights, loader.Correction(s, oneGPU).Measured(), c.measured)
-		}
+		expect.Same(t, c.weights, new(Loader).Correction(s, oneGPU).Measured(), c.measured)
 	}
 }
 
@@ -176,46 +173,9 @@ func TestAFitIsRefusedWhereItsTimesWouldNotFollow(t *testing.T) {
 	}
 }
 
-func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
+func TestAFitOfPassesStartsAtTheRoofline(t *testing.T) {
 	s := onHardware("h100-sxm", "llama-3.1-8b")
-	loop, err := NewInLoop(s, oneGPU)
-	expect.NoError(t, err)
-
-	var values []float64
-	for _, k := range loop.Knobs() {
-		values = append(values, k.Prior)
-		expect.Same(t, k.Name, k.Low < k.Prior && k.Prior < k.High, true)
-	}
-
-	prior := loop.setup.Factors
-	expect.Same(t, "at the priors", loop.factors(values), prior)
-	expect.Near(t, "µs of a request", loop.RequestUs(values), 1000*loop.setup.FrontMs)
-
-	values[2] *= 2 // decode attention
-	values[4] *= 1.5
-	f := loop.factors(values)
-	ratio := func(g roofline.Group) string { return fmt.Sprintf("%.2f", f[g]/prior[g]) }
-	expect.Equal(t, "latent decode", ratio(roofline.LatentDecode), "2.00")
-	expect.Equal(t, "compute", ratio(roofline.Compute), "1.50")
-	expect.Equal(t, "memory", ratio(roofline.Memory), "1.00")
-
-	card := loop.Card(&fit.Found{
-		Values:  values,
-		Told:    make([]bool, len(values)),
-		Effects: slices.Repeat([]float64{0.25}, len(values)),
-	})
-	expect.Same(t, "an effect in %", card.Requests.Knobs[0].Effect, 25)
-
-	read, err := Fitted(card, "fit.json")
-	expect.NoError(t, err)
-	fitted, err := loop.Model(values)
-	expect.NoError(t, err)
-
-	readCost, _ := read.Cost(new(promptOf(100, 0)))
-	fittedCost, _ := fitted.Cost(new(promptOf(100, 0)))
 	rounded := func(ms float64) string { return fmt.Sprintf("%.4f", ms) }
-	expect.Equal(t, "a pass, read back", rounded(readCost.Ms()), rounded(fittedCost.Ms()))
-	expect.Equal(t, "the front end, read back", rounded(latency.FrontMs(read)), rounded(loop.setup.FrontMs))
 
 	base, err := RooflineBase(s, oneGPU)
 	expect.NoError(t, err)

@@ -1,10 +1,6 @@
 package roofline
 
-import (
-	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/latency/arch"
-	"github.com/reprise-sim/reprise/latency/hardware"
-)
+import "github.com/reprise-sim/reprise/internal/models/calibration"
 
 // Calibration summarises the built-in terms for an engine, GPU and number format, and their errors
 // on short prompts. [Setup.Calibrate] applies the terms.
@@ -28,32 +24,6 @@ type Calibration struct {
 type HeldOut struct {
 	MAPE, Median, P90 float64 // errors of the time per output token
 	First             float64 // median error of the time to first token, or 0 if unknown
-}
-
-// Calibrations lists [Common] for each calibrated engine, for dense and MoE models.
-func Calibrations() (list []Calibration) {
-	for _, e := range enginePresets() {
-		for _, experts := range []bool{false, true} {
-			if c, ok := Common(e.Name, experts); ok {
-				list = append(list, c)
-			}
-		}
-	}
-	return list
-}
-
-// Calibrated returns the calibration of a deployment; false if the engine has none.
-func Calibrated(engine string, g *hardware.GPU, m *arch.Model, w arch.Weights) (Calibration, bool) {
-	return summarize(
-		calibration.Scope{
-			Engine:     engine,
-			Vendor:     vendorOf(g),
-			Generation: calibrationGeneration(g),
-			GPU:        g.Name,
-			Format:     MainFormat(m, w).Name,
-		},
-		m.MoE(),
-	)
 }
 
 // Common returns the part of an engine's calibration that holds for all GPUs and formats;

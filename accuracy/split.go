@@ -1,10 +1,8 @@
 package accuracy
 
 import (
-	"context"
 	"math"
 
-	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
@@ -74,57 +72,4 @@ func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 		split.Pools[1].Power = 1 - split.Pools[0].Power
 	}
 	return split
-}
-
-// Features holds the measured times of a case and their parts. Weighted by the setup's factors, the
-// parts sum to the simulated time. They are the groups of [roofline.Parts], followed by the
-// front-end time [roofline.FrontMs]. A Value of 0 means that the time was not measured.
-type Features struct {
-	Setup roofline.Setup
-	Token fit.Sample // mean time per output token
-	First fit.Sample // mean time to first token
-	Run   fit.Sample // from the first request to the last token
-}
-
-// FeaturesAt simulates a case under the factors of setup and extracts its features. It returns false if
-// the case cannot be compared, has two pools, or has neither TPOT nor run time. [Outcome.Split] has
-// none of these limits.
-func FeaturesAt(c *Case, setup roofline.Setup) (Features, bool) {
-	features := Features{Setup: setup}
-	weigh := func(_ *Case, poolSetup *roofline.Setup) {
-		poolSetup.Factors = setup.Factors
-		poolSetup.FrontMs = setup.FrontMs
-		poolSetup.Front = setup.Front
-	}
-
-	samples := map[string]*fit.Sample{
-		"tpot mean":                       &features.Token,
-		"itl mean":                        &features.Token,
-		"ttft mean":                       &features.First,
-		"run_time total":                  &features.Run,
-		singleRequestThroughput:           &features.Run,
-		"output_throughput total":         &features.Run,
-		"output_throughput_per_gpu total": &features.Run,
-	}
-	if c.isStaticBatch() {
-		samples["request_latency mean"] = &features.Run
-	}
-
-	for _, o := range predictCase(context.Background(), c, Options{Weigh: weigh, Split: true}) {
-		sample, split := samples[o.Value.Name()], o.Split
-		if sample == nil || sample.Value > 0 || split == nil || len(split.Pools) > 1 {
-			continue
-		}
-
-		// Recover the measured time, and divide the calibration factors out of the predicted parts.
-		sample.Value = (split.FrontMs + split.OtherMs + split.PassMs) / o.Slower()
-		sample.Parts = make([]float64, roofline.Groups+1)
-		for g, ms := range split.Pools[0].Parts {
-			sample.Parts[g] = ms / split.Pools[0].Parts.Ms() * (split.PassMs + split.OtherMs) / setup.Factors[g]
-		}
-		if split.FrontMs > 0 {
-			sample.Parts[roofline.Groups] = split.FrontMs / setup.FrontMs * roofline.FrontMs
-		}
-	}
-	return features, features.Token.Value+features.Run.Value > 0
 }
