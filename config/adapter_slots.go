@@ -65,7 +65,7 @@ func (p *pool) adaptersLeftOut() string {
 // measuredWithUnmodelledAdapters returns the servers of the pool's correction if it applies to the pool's model and
 // lists LoRA as unmodelled. Otherwise it returns nil.
 func (p *pool) measuredWithUnmodelledAdapters() *userServers {
-	if card := p.loader.CorrectionOf(p.Latency); card == nil || card.Description == nil {
+	if !p.hasCorrection() {
 		return nil
 	}
 

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -12,16 +11,15 @@ import (
 // off, while the fit assumed them, as versions up to 0.16.0 did. Its factor then holds the time that they would save.
 func (c *Config) fittedWithoutGraphs() bool {
 	card := c.loader.CorrectionOf(c.Latency)
-	if card == nil || card.Description == nil || optional.Or(card.Settings.GraphTokens, 1) == 0 {
+	if card == nil || optional.Or(card.Settings.GraphTokens, 1) == 0 {
 		return false
 	}
 
-	var stored storedDescription
-	var servers userServers
-	if json.Unmarshal(card.Description, &stored) != nil || servers.restore(stored.Command) != nil || servers.fleet == nil {
+	description, err := parseDescription(card.Description)
+	if err != nil || description.servers.fleet == nil {
 		return false // applying the description reports the damage
 	}
-	return slices.ContainsFunc(servers.fleet.Pools, func(p servercmd.Pool) bool {
+	return slices.ContainsFunc(description.servers.fleet.Pools, func(p servercmd.Pool) bool {
 		return p.Command().GraphsOffSpelling() != ""
 	})
 }

@@ -248,7 +248,7 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 		paths = append(paths, run)
 	}
 
-	log, digest, err := readPassLogs(paths)
+	logs, digest, err := readPassLogs(paths)
 	if err != nil {
 		return err
 	}
@@ -263,7 +263,7 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 			return predict.RooflineBase(f.settings, f.deployment)
 		}
 	}
-	card, err := fit.PassLog(log, base)
+	card, err := fit.PassLog(slices.Concat(logs...), base)
 	if err != nil {
 		return err
 	}
@@ -278,6 +278,9 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	if err != nil {
 		return err
 	}
+	if err := storeReferences(card, logs); err != nil {
+		return err
+	}
 
 	if err := f.saveCard(card); err != nil {
 		return asRunFailure(err)
@@ -288,8 +291,21 @@ func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) 
 	return asRunFailure(printCard(w, card, frontEndSummary))
 }
 
-// readPassLogs concatenates pass logs and returns their digest.
-func readPassLogs(paths []string) (log []fit.Logged, digest string, err error) {
+// storeReferences stores some passes of each log in a fit of the roofline. A fit of sums does not use built-in times.
+func storeReferences(card *fit.Card, logs [][]fit.Logged) error {
+	if card.Settings == nil {
+		return nil
+	}
+
+	var samples []*fit.PassSample
+	for _, log := range logs {
+		samples = append(samples, fit.SampleLog(log))
+	}
+	return new(predict.Loader).StoreReferences(card, fit.ChooseReferences(samples...))
+}
+
+// readPassLogs returns the passes of each log, and the digest of all logs.
+func readPassLogs(paths []string) (logs [][]fit.Logged, digest string, err error) {
 	sum := sha256.New()
 	for _, path := range paths {
 		file, err := input.Stream(path)
@@ -301,9 +317,9 @@ func readPassLogs(paths []string) (log []fit.Logged, digest string, err error) {
 		if err != nil {
 			return nil, "", err
 		}
-		log = append(log, passes...)
+		logs = append(logs, passes)
 	}
-	return log, "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
+	return logs, "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
 }
 
 func (f *fitFlags) saveCard(card *fit.Card) error {

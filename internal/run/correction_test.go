@@ -18,6 +18,7 @@ func fittedOn(t *testing.T, measured Pool, change func(*fit.Card), weights ...fl
 	card := fit.Card{
 		Schema:     fit.CardSchema,
 		Version:    fit.CardVersion,
+		Revision:   fit.RooflineRevision,
 		Base:       fit.BaseFactor,
 		Settings:   &measured.Latency,
 		Deployment: new(measured.Server()),
@@ -49,6 +50,20 @@ func TestADoubtOfAFitKeepsItsAdvice(t *testing.T) {
 
 	pool := rooflinePool(t, llamaOnH100, fittedOn(t, rooflinePool(t, llamaOnH100), addDoubt, 1.5))
 	expect.Equal(t, "advice", pool.CorrectionFindings()[0].Advice, remedy)
+}
+
+func TestOnlyACorrectionOfTheFirstTwoRevisionsIsNotedAsOutdated(t *testing.T) {
+	measured := rooflinePool(t, llamaOnH100)
+	const note = "outdated_fit note mine.json is from Reprise 0.16.0 or earlier*run reprise fit on a.csv again"
+	for revision, want := range []string{note, note, "", ""} {
+		fitted := fittedOn(t, measured, func(card *fit.Card) { card.Revision, card.Data = revision, "a.csv" }, 1.5)
+
+		pool := rooflinePool(t, llamaOnH100, fitted)
+		otherModel := rooflinePool(t, "vllm h100 qwen3-8b 1", fitted)
+
+		expect.Says(t, revision, textOf(pool.CorrectionFindings()), want)
+		expect.Same(t, "for another model", otherModel.CorrectionFindings().Has("outdated_fit"), false)
+	}
 }
 
 func TestACorrectionSaysHowFarItApplies(t *testing.T) {

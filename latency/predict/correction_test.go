@@ -39,11 +39,9 @@ func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
 		return m.Name() + "; " + m.Predicts()
 	}
 
-	const factorOnly = ", × 2 by fit.json*all forward passes take 2 times as long, as fitted to a.csv"
 	const withTerms = "base × 6, decodes × 10, prompts × 14 by fit.json*prefill 14.00 times, as fitted to a.csv"
 	expect.Says(t, "as measured", describe(&Loader{}, s), withTerms)
 	expect.Says(t, "carried", describe(&Loader{}, carried), withTerms)
-	expect.Says(t, "terms turned off", describe(&Loader{FactorOnly: true}, s), factorOnly)
 
 	s.ModelName = "llama-3.1-70b"
 	_, applies := unscaledModel(t, nil, s).(correctedModel)
@@ -97,7 +95,7 @@ func TestAFittedTimePerRequestHoldsIfItWasFoundOrStated(t *testing.T) {
 			Settings: &latency.Settings{RequestUs: c.stated},
 			Requests: &fit.RequestCard{Knobs: []fit.KnobCard{c.knob}},
 		}
-		expect.Same(t, i, (&Correction{Card: card}).replacesFront(), c.want)
+		expect.Same(t, i, (&Correction{Fit: &Fit{Card: card}}).replacesFront(), c.want)
 	}
 }
 

@@ -8,10 +8,6 @@ import (
 // Marlin is the name of the kernel that multiplies by 4-bit weights on GPUs without a unit for them.
 const Marlin = "marlin"
 
-// MarlinRevision is the first revision of the roofline that times the experts of [HasGDDRMarlin] by a table of a card with
-// GDDR memory. Earlier ones took the H100's table on Ada, and the A100's for BF16 on Ampere.
-const MarlinRevision = 2
-
 // HasGDDRMarlin reports whether experts in a format run in Marlin on an Ampere or Ada card with GDDR memory. Such a card
 // has little bandwidth for each SM, so the kernel waits for memory, and not for its SMs as on an H100.
 func HasGDDRMarlin(g *hardware.GPU, experts precision.Format) bool {

@@ -189,10 +189,14 @@ func (s *ScrapedServers) Fit(ctx context.Context) (*Outcome, error) {
 	outcome.Card.Data = s.name
 	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, s.Used.Span, s.Used.Requests, s.Used.TokenMs, s.Factor)))
 
+	sampler := new(passSampler)
+	if err := metricspeed.ObservePasses(ctx, s.servers.plan, s.Typical, sampler); err != nil {
+		return nil, err
+	}
 	if err := cmp.Or(ctx.Err(), s.servers.storeAcceptance(s.Used.AcceptanceLength)); err != nil {
 		return nil, err
 	}
-	return outcome, s.servers.completeCard(outcome)
+	return outcome, s.servers.completeCard(outcome, &sampler.sample)
 }
 
 // modelFactor returns the factor on the latency model that explains the time per token. It differs from s.Factor if LoRA

@@ -50,7 +50,7 @@ func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 
 		// Without an error, want has the GPU, the model, and whether the tensor parallel size is fixed.
 		latency := base.Written().Latency
-		fixesTP := base.Mentions(tunable.TensorParallel)
+		fixesTP := base.Fixes(tunable.TensorParallel)
 		expect.Same(t, i, fmt.Sprint(latency.GPU, " ", latency.ModelName, " ", fixesTP), c.want)
 	}
 }

@@ -18,9 +18,6 @@ import (
 // supplies the keys that the user has not set.
 func restrictToFit(base *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
 	latency := &base.Written().Latency
-	if card := base.Loader().CorrectionOf(*latency); card != nil && card.Description == nil {
-		return fillFromCorrection(base, card)
-	}
 	if latency.Path == "" || space.IsRoofline(base) {
 		return base, nil
 	}
@@ -62,28 +59,6 @@ func restrictToFit(base *config.Base, gpus []string, axes sweep.Grid) (*config.B
 		{tunable.Weights, settings.Weights},
 		{tunable.KVCache, settings.KVCache},
 	})
-}
-
-// fillFromCorrection fills unset keys from a correction that has no description: the measured GPU, and, if the user
-// names no model, the measured model and its settings too.
-// A correction applies to any layout, so the search keeps its axes.
-func fillFromCorrection(b *config.Base, card *fit.Card) (*config.Base, error) {
-	settings := card.Settings
-	values := []keyValue{{tunable.GPU, settings.GPU}}
-	if !b.Mentions(tunable.Model) {
-		values = append(values, []keyValue{
-			{tunable.Model, settings.ModelName},
-			{tunable.Engine, card.Deployment.Backend},
-			{"latency.engine", settings.Engine},
-			{tunable.Weights, settings.Weights},
-			{tunable.KVCache, settings.KVCache},
-			{"latency.max_position_embeddings", settings.Positions},
-			{"latency.language_model_only", settings.TextOnly},
-			{"latency.mm_encoder_tp_mode", settings.EncoderMode},
-			{"latency.mm_feature_transport", settings.FeatureTransport},
-		}...)
-	}
-	return fillUnsetKeys(b, values)
 }
 
 type keyValue struct {

@@ -77,7 +77,10 @@ func (d *Deployment) Images() *latency.Images {
 
 	encoderWork, gpus := vision.Work(), d.Layout().TP
 	speedup := cmp.Or(d.Latency.Speedup, 1)
-	if c := d.Correction(); c != nil && c.Applies { // the fit counted the encoder as a part of the passes
+
+	// The fit counted the encoder as a part of the passes. Its stored factor applies, because reference passes have no
+	// images.
+	if c := d.Correction(); c != nil && c.Applies {
 		speedup /= c.Card.Weights[0]
 	}
 

@@ -10,7 +10,6 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/models/hub"
-	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -101,33 +100,52 @@ func (d *Deployment) ObservedCache() *ObservedCache {
 		return observed
 	}
 
-	card := d.loader.CorrectionOf(d.Latency)
-	if card == nil || card.Server == nil || card.Server.CacheBytes <= 0 {
+	fitted := d.Fit()
+	if fitted == nil || fitted.Server == nil || fitted.Server.CacheBytes <= 0 {
 		return nil
 	}
-	if card.Deployment.Rules != d.Server().Rules || !d.Correction().Measured() {
+	if !d.Correction().Measured() || fitted.Card.Deployment.Rules != d.Server().Rules {
 		return nil
 	}
 
-	observed := &ObservedCache{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
+	observed := &ObservedCache{Source: fitted.File, ServerCard: *fitted.Server}
 	if d.Engine.MaxLoRAs > 0 {
 		observed.EstimatedBytes -= d.slotBytes(d.Facts.UnestimatedAdapterRanks)
 	}
 
 	// If the card describes the utilization, that value already applies as a configuration key.
-	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() {
+	if describesUtilization(fitted.Card) {
 		observed.MemoryShare = 0
 	}
-	observed.Inferred = card.Description != nil && observed.MemoryShare > 0
-
-	// An earlier estimate lacks the expanded experts. A share that was inferred from it only stood in for them.
-	if card.Revision < support.SetupRevision && d.ExpandsExperts() {
-		if observed.Inferred {
-			return nil
-		}
-		observed.EstimatedBytes -= d.expansionBytes()
-	}
+	observed.Inferred = observed.MemoryShare > 0
 	return observed
+}
+
+func describesUtilization(card *fit.Card) bool {
+	return gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists()
+}
+
+// EstimateAgain returns the Server of a correction with today's estimate of its KV cache. d is the server that the
+// correction describes. The reported size stays, and a memory utilization that was inferred from it is inferred again.
+func (d *Deployment) EstimateAgain(card *fit.Card) *fit.ServerCard {
+	stored := card.Server
+	if stored == nil || stored.CacheBytes <= 0 || stored.HadOtherSettings || d.Memory == nil {
+		return stored
+	}
+
+	wasInferred := stored.MemoryShare > 0 && !describesUtilization(card)
+	blocks := min(math.Round(stored.CacheBytes/d.Memory.BlockBytes), math.MaxInt32)
+	observed := d.Observe("", int(blocks), !wasInferred)
+	if observed == nil {
+		return stored
+	}
+
+	server := *stored
+	server.EstimatedBytes = observed.EstimatedBytes
+	if wasInferred {
+		server.MemoryShare = observed.MemoryShare
+	}
+	return &server
 }
 
 // correctCache shifts an estimated cache size by the error that the estimate had on the measured server. The measured

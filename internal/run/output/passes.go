@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/files/stored"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -47,7 +46,7 @@ func (f *passFile) flush() error {
 type passLines struct {
 	text   []byte // lines that are not written yet
 	step   int
-	shares []engine.Share
+	lister ChunkLister
 }
 
 // Passes appends one pass in the format of a server's pass log; see [Files.LogsPasses]. Scheduling and the forcing of
@@ -72,8 +71,13 @@ func (l *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 	appendField(`,"t_end_ns":`, int64(math.Round(ends[0]*1e6)))
 
 	l.text = append(l.text, `,"prefill":[`...)
-	if pass.PrefillSeqs > 0 {
-		l.appendPrefillChunks(in, pass, decision.Rank)
+	for i, chunk := range l.lister.PrefillChunks(in, pass) {
+		if i > 0 {
+			l.text = append(l.text, ',')
+		}
+		appendField("[", chunk[0])
+		appendField(",", chunk[1])
+		l.text = append(l.text, ']')
 	}
 	l.text = append(l.text, ']')
 
@@ -88,32 +92,4 @@ func (l *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 		float64(decision.Load.BlocksUsed)/float64(max(1, decision.Load.BlocksTotal)), 'g', -1, 64)
 	l.text = append(l.text, ",\"force_ns\":0}\n"...)
 	l.step++
-}
-
-// appendPrefillChunks appends a pass's prefill chunks as [new tokens, preceding tokens]. The engine lists a
-// one-token chunk like a decode, so those chunks are inferred from the totals.
-func (l *passLines) appendPrefillChunks(in *cluster.Instance, pass *latency.Pass, rank int32) {
-	seqsLeft, precedingLeft := pass.PrefillSeqs, pass.PrefillBefore
-	appendChunk := func(newTokens, precedingTokens int64) {
-		if l.text[len(l.text)-1] == ']' {
-			l.text = append(l.text, ',')
-		}
-		l.text = append(strconv.AppendInt(append(l.text, '['), newTokens, 10), ',')
-		l.text = append(strconv.AppendInt(l.text, precedingTokens, 10), ']')
-	}
-
-	l.shares = in.Shares(l.shares[:0])
-	for _, s := range l.shares {
-		if s.Rank == rank && s.New > 1 && s.New != 1+s.Drafts && seqsLeft > 0 {
-			appendChunk(int64(s.New), int64(s.Before))
-			seqsLeft--
-			precedingLeft -= int64(s.Before)
-		}
-	}
-
-	// The remaining chunks have one new token each, and divide the remaining preceding tokens evenly.
-	for ; seqsLeft > 0; seqsLeft-- {
-		appendChunk(1, max(0, precedingLeft/seqsLeft))
-		precedingLeft -= precedingLeft / seqsLeft
-	}
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
@@ -37,15 +38,8 @@ func Factor(ctx context.Context, plan *run.Plan, decoding *frommetrics.Decoding)
 		return 0, err
 	}
 
-	// Further clients than the batch holds would only wait.
-	engine := &plan.Pools[0].Engine
-	clients := min(max(1, RunningPerInstance(plan, decoding)), float64(engine.MaxNumSeqs*engine.DPSize))
-	if clients >= manyClients {
-		clients = math.Round(clients)
-	}
-
 	// Interpolate between two whole numbers of clients.
-	fewer, fraction := math.Modf(clients)
+	fewer, fraction := math.Modf(numClients(plan, decoding))
 	predictedMs, err := loop.tokenMs(ctx, int(fewer))
 	if err == nil && fraction > 0 {
 		var withOneMoreMs float64
@@ -53,6 +47,31 @@ func Factor(ctx context.Context, plan *run.Plan, decoding *frommetrics.Decoding)
 		predictedMs += float64(fraction * (withOneMoreMs - predictedMs))
 	}
 	return decoding.TokenMs / predictedMs, err
+}
+
+// ObservePasses shows an observer the passes of the load by which [Factor] has found a factor.
+func ObservePasses(
+	ctx context.Context, plan *run.Plan, decoding *frommetrics.Decoding, passes cluster.PassObserver,
+) error {
+	loop, err := newClosedLoop(plan, decoding)
+	if err != nil {
+		return err
+	}
+
+	loop.passes = passes
+	_, err = loop.tokenMs(ctx, int(math.Round(numClients(plan, decoding))))
+	return err
+}
+
+// numClients returns the clients of a closed loop that stands for the load of one instance.
+func numClients(plan *run.Plan, decoding *frommetrics.Decoding) float64 {
+	// Further clients than the batch holds would only wait.
+	engine := &plan.Pools[0].Engine
+	clients := min(max(1, RunningPerInstance(plan, decoding)), float64(engine.MaxNumSeqs*engine.DPSize))
+	if clients >= manyClients {
+		clients = math.Round(clients)
+	}
+	return clients
 }
 
 // Differs reports whether a factor is far enough from 1 to be worth a correction.
@@ -69,7 +88,8 @@ func RunningPerInstance(plan *run.Plan, decoding *frommetrics.Decoding) float64 
 type closedLoop struct {
 	plan      run.Plan
 	lengths   measurement.MeanLengths
-	maxTokens int // of a request
+	maxTokens int                  // of a request
+	passes    cluster.PassObserver // may be nil
 }
 
 func newClosedLoop(plan *run.Plan, decoding *frommetrics.Decoding) (*closedLoop, error) {
@@ -155,7 +175,7 @@ func (l *closedLoop) tokenMs(ctx context.Context, clients int) (float64, error) 
 
 	var decodeMs, laterTokens float64
 	var lostErr error
-	_, err := run.Rows(ctx, &plan, part.Trace, run.Options{Workers: 1, Row: func(row *metrics.Row) {
+	_, err := run.Rows(ctx, &plan, part.Trace, run.Options{Workers: 1, Passes: l.passes, Row: func(row *metrics.Row) {
 		if row.Status != metrics.Completed {
 			lostErr = usererr.New("requests of the measured lengths do not complete on the described server (%s)", row.Reason).
 				Remedy("Give the server's real memory and limits, for example with --gpu, --tp and --server-command.")

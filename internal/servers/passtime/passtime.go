@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	minContextTokens = 16
+	// MinContextTokens is the least context that a running request is taken to have.
+	MinContextTokens = 16
 	// UsualChunkTokens is the most prompt tokens that one pass is taken to compute.
 	UsualChunkTokens = 2048
 )
@@ -50,7 +51,7 @@ func (t *Timer) DecodeMs(running, contextTokens float64) float64 {
 // PromptTokenMs returns the time that one prompt token adds to a pass, if a request computes computedTokens. Its typical
 // chunk follows prefixTokens.
 func (t *Timer) PromptTokenMs(computedTokens, prefixTokens float64) float64 {
-	chunk := math.Round(min(max(computedTokens, minContextTokens), UsualChunkTokens))
+	chunk := math.Round(min(max(computedTokens, MinContextTokens), UsualChunkTokens))
 	return (t.passMs(1, 0, chunk, max(0, prefixTokens)) - t.passMs(1, 0, 0, 0)) / chunk
 }
 
@@ -65,7 +66,7 @@ func PrefillMs(numRequests, promptTokensPerOutputToken, promptTokenMs float64) f
 func (t *Timer) passMs(running int, contextTokens, chunkTokens, prefixTokens float64) float64 {
 	pass := latency.Pass{Window: latency.Window(t.Model), Sampled: int64(running)}
 	for range running {
-		pass.AddVerify(1+int64(t.DraftTokens), int64(max(minContextTokens, contextTokens)))
+		pass.AddVerify(1+int64(t.DraftTokens), int64(max(MinContextTokens, contextTokens)))
 	}
 	if chunkTokens > 0 {
 		pass.AddPrefill(int64(chunkTokens), int64(prefixTokens))

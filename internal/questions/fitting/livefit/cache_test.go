@@ -80,7 +80,7 @@ func TestLaterRunsGetTheMeasuredCache(t *testing.T) {
 
 	card.Description = nil
 	expect.Says(t, "a file of 0.7", later(""), "vllm-0.32: 2200 blocks (measured), 256 sequences, share 0.24")
-	expect.Says(t, "its other layouts", later("engine.tensor_parallel_size=2"), "vllm-0.32*()*share 0.92")
+	expect.Says(t, "its other layouts", later("engine.tensor_parallel_size=2"), "vllm-0.32*()*share 0.24")
 
 	card.Settings.Calibration = "off"
 	expect.Says(t, "the measured calibration", later(""), `calibration "off"`)
