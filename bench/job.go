@@ -134,8 +134,8 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	return r, nil
 }
 
-// answerLine matches the line with which a search names its fleet. Up to version 0.16.0, it began with "answer:".
-var answerLine = regexp.MustCompile(`(?m)^reprise: (answer:|found )`)
+// answerLine matches the line with which a search names its fleet.
+var answerLine = regexp.MustCompile(`(?m)^reprise: found `)
 
 // outputWatcher collects the output of a job's process.
 // With stopsAtAnswer, it kills the process as soon as the answer is printed.
