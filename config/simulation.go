@@ -51,6 +51,8 @@ type Options struct {
 	predictedReplay *rundir.Live                     // set together with predictionDir
 	onTask          func(startMs float64, good bool) // see [run.Options]
 	onGaps          func(gapsMs, endsMs []float64, weight int64)
+
+	replayKeepsColdStart bool // a prediction is measured as its replay is
 }
 
 // Result is the outcome of a run.
@@ -155,6 +157,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	plan, options, err := s.folder.begin(cfg, o)
 	if err == nil && o.predictionDir != "" {
 		cfg.Output.Dir = &o.predictionDir
+		plan.KeepsColdStart = o.replayKeepsColdStart
 		markAsPrediction(plan, s.trace)
 		err = allowForMadeUpPrompts(plan, o.predictedReplay)
 	}
@@ -178,7 +181,8 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	}
 	if err == nil {
 		_, cfg.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
-		err = cmp.Or(ctx.Err(), cfg.fillRunInfo(plan, o.Tool), frommetrics.SaveWithRun(s.trace, options.Draft))
+		infoErr := cfg.withCommonStartWarmUp(plan, s.trace).fillRunInfo(plan, o.Tool)
+		err = cmp.Or(ctx.Err(), infoErr, frommetrics.SaveWithRun(s.trace, options.Draft))
 	}
 	if err != nil {
 		return err

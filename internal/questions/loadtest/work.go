@@ -177,7 +177,8 @@ func (w *Work) facts() factSet {
 }
 
 // matchRun compares the work with a run for which only run.json is available. That file names the trace, but not how it
-// was read. It also has the cache salt and the think spread as the replay chose them, not as the user gave them.
+// was read. It also has the cache salt, the think spread and the clients' warm-up as the replay chose them, not as the
+// user gave them.
 func (w *Work) matchRun(run *rundir.Run) error {
 	earlier := live.Defaults() // for settings that did not exist when the run was written
 	if err := json.Unmarshal(run.Info.Config, &earlier); err != nil {
@@ -189,6 +190,9 @@ func (w *Work) matchRun(run *rundir.Run) error {
 	}
 	if w.Settings.Arrival.ThinkSpread == nil {
 		earlier.Arrival.ThinkSpread = nil
+	}
+	if run.Summary.Load != nil && run.Summary.Load.WarmUpPerClient > 0 {
+		earlier.Metrics.WarmUp = nil
 	}
 
 	current := settingFacts(w.Settings, w.Axis)

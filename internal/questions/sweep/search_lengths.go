@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// A single run reports all that happened in it. A search describes a service, so neither the first burst of its clients
-// nor the requests beyond a time limit may decide it (docs/design/search.md, "The length of a trial"). Its trials state
-// their lengths as keys, so that a folder repeats them.
+// A search describes a service, so neither the first burst of its clients nor the requests beyond a time limit may decide
+// it (docs/design/search.md, "The length of a trial"). Its trials state their lengths as keys, so that a folder repeats
+// them.
 
 const (
 	durationKey  = "arrival.profile.duration_s"
@@ -138,12 +138,11 @@ func (l SearchLengths) needsDuration() bool {
 // withClientsWarmUp states the warm-up of [work.Spec.ClientsWarmUp], unless the user has set one. If that leaves too
 // little of the trace for a verdict, a simulation repeats the trace, and real servers get no warm-up.
 func (l SearchLengths) withClientsWarmUp(b *config.Base, t trace.Trace) *config.Base {
-	const minLiveTasksPerClient = 6
 	cfg := b.Written()
 	spec := lengthsOf(cfg)
 	isLive := l.Kind == LiveLoadSearch
 
-	isShort := clientsPlayOnce(cfg) && t != nil && t.Report().Tasks < minLiveTasksPerClient*spec.NumClients()
+	isShort := clientsPlayOnce(cfg) && t != nil && t.Report().Tasks < work.MinRequestsPerClient*spec.NumClients()
 	if cfg.Metrics.WarmUp != nil || !cfg.Output.Tasks.Is(true) || (isLive && isShort) {
 		return b
 	}

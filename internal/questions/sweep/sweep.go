@@ -248,6 +248,9 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 		if sweep.Job && target.SLA == nil { // the only result of such a job is its end time
 			rows[i].Queue = nil
 		}
+		if load := rows[i].Load; load != nil && sweep.Load == nil {
+			sweep.WarmUpPerClient = max(sweep.WarmUpPerClient, load.WarmUpPerClient)
+		}
 		if rows[i].ResultUnder(&sweep.Target).MissedBy == slo.ByAdapterSlots {
 			sweep.TrialsLackingSlots++
 		}

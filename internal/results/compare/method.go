@@ -55,12 +55,19 @@ func (c *comparison) chooseMethod(obstacle string) {
 	}
 
 	c.noteKernelChanges()
-	if c.changesSection("metrics.") || c.someRunsLackWarmUp() {
+	if c.changesWindow() || c.someRunsLackWarmUp() {
 		c.NoVerdict, c.intervalAdvice = "the sides have different warm-ups or windows", ""
 	}
 	if c.Method == Stretches && c.NoVerdict == "" {
 		c.bootstrap = stats.NewBootstrap(resampleSeed)
 	}
+}
+
+// changesWindow reports whether the sides are measured differently. The default warm-up of clients grows with their
+// number, but leaves out the same burst.
+func (c *comparison) changesWindow() bool {
+	lacksClientsWarmUp := func(r *comparedRun) bool { return !r.Summary.Get(summarykey.LoadWarmUpPerClient).Exists() }
+	return c.changesSection("metrics.") && slices.ContainsFunc(c.allRuns, lacksClientsWarmUp)
 }
 
 // someRunsLackWarmUp reports whether only some runs have a warm-up, as when a limit has ended the faster ones in it.

@@ -59,6 +59,8 @@ type Sweep struct {
 	Layout         *Instance `json:"layout,omitempty"`
 	// Job says that each trial had a fixed amount of work, so that its end time measures the fleet's speed.
 	Job bool `json:"job,omitempty"`
+	// WarmUpPerClient is that of the loads in a list of concurrencies, if any of them has one.
+	WarmUpPerClient int `json:"warm_up_per_client,omitempty"`
 	// TrialsLackingSlots counts the rows that miss [slo.ByAdapterSlots].
 	TrialsLackingSlots int `json:"trials_lacking_adapter_slots,omitempty"`
 	// Unfinished says that a live sweep ended before its last load.

@@ -32,6 +32,7 @@ const (
 	LoadEqualLengths     = "load.assumed.equal_lengths"
 	LoadScenario         = "load.scenario"
 	LoadWarmUpS          = "load.warm_up_s"
+	LoadWarmUpPerClient  = "load.warm_up_per_client"
 	LoadTaskS            = "load.task_s"
 	Saturated            = "saturated.state"
 	Tasks                = "tasks"

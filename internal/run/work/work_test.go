@@ -17,9 +17,11 @@ import (
 )
 
 // conversationTrace returns ten tasks that start a second apart. Each has two calls, with a pause of 5 s between them.
-func conversationTrace() trace.Trace {
+func conversationTrace() trace.Trace { return conversationsOf(10) }
+
+func conversationsOf(numTasks int) trace.Trace {
 	var all []*trace.Task
-	for i := range 10 {
+	for i := range numTasks {
 		first := trace.Node{
 			ID:           fmt.Sprint(i, "/0"),
 			Kind:         trace.LLM,
@@ -128,6 +130,18 @@ func TestOnlyReplaysSinceVersion17AreResumed(t *testing.T) {
 	}
 }
 
+// resumeStateOf returns the state of a folder whose replay has the given workload and resolved settings.
+func resumeStateOf(t *testing.T, workload, config string) *ResumeState {
+	t.Helper()
+	dir := t.TempDir()
+	info := fmt.Sprintf(`{"live": {"prompt_salt": "run", "workload": %s}, "config": %s}`, workload, config)
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.InfoFile), []byte(info), 0o666))
+
+	state, err := FindResumeState(dir)
+	expect.NoError(t, err)
+	return state
+}
+
 func FuzzFindBegun(f *testing.F) {
 	f.Add(`{"live": {}, "config": {"cache_salt": "task"}}`)
 	f.Add(`{"live": {"prompt_salt": "run"}, "config": {"arrival": {"think_spread": 0.2}}}`)
@@ -143,6 +157,9 @@ func FuzzFindBegun(f *testing.F) {
 		finished, finishedErr := FindResumeState(finishedDir)
 		killed, killedErr := FindResumeState(killedDir)
 		if json.Valid([]byte(info)) && utf8.ValidString(info) && !strings.Contains(info, "\n") {
+			if killed != nil && finished != nil {
+				killed.replays[0].dir = finishedDir
+			}
 			expect.Equal(t, "the work of a killed replay", killed, finished)
 			expect.Equal(t, "its refusal", killedErr != nil, finishedErr != nil)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 )
 
 // describeShortTrial says that a search has stopped at a load whose run a flag ended too soon. Otherwise it is
@@ -67,6 +68,15 @@ func measuresPartOfLog(s *study.Sweep) bool {
 		row := trialOfStatedLength(s, &knee)
 		return row != nil && row.MeasuresPartOfLog()
 	})
+}
+
+// describeCommonStart names the default warm-up of a list of concurrencies, or returns "".
+func describeCommonStart(s *study.Sweep) string {
+	if s.WarmUpPerClient == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the first %s of each client are warm-up, if the log has %d for each",
+		human.Counted(s.WarmUpPerClient, "request"), s.WarmUpPerClient+schedule.MinMeasuredRounds)
 }
 
 // describeClientsWarmUp names the warm-up at the highest concurrency of a search's first series, or returns "".
