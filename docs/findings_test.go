@@ -69,7 +69,10 @@ func stringLiteral(e ast.Expr) (text string) {
 	return text
 }
 
-// codesInSource returns the codes of the findings that the program makes, each with a file.
+// storedOnlyCodes are those that no new run gets. Stored summaries have them, and users may name them in --fail-on.
+var storedOnlyCodes = []string{"converted_blocks", "hybrid_blocks", "kept_blocks"}
+
+// codesInSource returns the codes of the findings that the program makes or reads from stored runs, each with a file.
 func codesInSource(t *testing.T) map[string]string {
 	type use struct {
 		file string
@@ -115,6 +118,13 @@ func codesInSource(t *testing.T) map[string]string {
 				codes[code] = u.file
 			}
 		}
+	}
+
+	for _, code := range storedOnlyCodes {
+		if file := codes[code]; file != "" {
+			t.Errorf("%s makes the finding %s, which storedOnlyCodes lists", file, code)
+		}
+		codes[code] = "metrics/finding.go"
 	}
 	return codes
 }
