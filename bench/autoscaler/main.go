@@ -117,7 +117,7 @@ func (w workFolder) checkDays() bool {
 	for _, kind := range dayKinds {
 		d := drawDay(kind, random)
 		w.write("day.csv", d.log(0))
-		answer := w.run("recommend day.csv --deployment chart.yaml --vary tp=1 --also autoscaler", d.flags(),
+		answer := w.run("recommend day.csv --deployment chart.yaml --vary tp=1 --also autoscaler --margin 0", d.flags(),
 			"--deployment-out tuned.yaml --out best --overwrite --json")
 
 		fixedGPUs := answer.Get("best.gpus").Num
@@ -239,7 +239,7 @@ func (w workFolder) checkSpeed() bool {
 	w.writeChart()
 	w.write("day.csv", d.log(0))
 
-	search := w.run("recommend day.csv --deployment chart.yaml --also autoscaler --out best --jobs 1 --json", d.flags())
+	search := w.run("recommend day.csv --deployment chart.yaml --also autoscaler --margin 0 --out best --jobs 1 --json", d.flags())
 	simulation := w.run("simulate best/config.yaml --json")
 
 	ratio := search.cpuSeconds / simulation.cpuSeconds

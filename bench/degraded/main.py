@@ -44,7 +44,7 @@ class Program:
         return dict(json.loads(kept.read_text()))
 
     def recommend(self, form: str, truth: int, args: list[str]) -> "Case":
-        found = self.run("recommend", *args, "--vary", "tp=1", "--max-gpus", str(MOST), "--max-trials", "0")
+        found = self.run("recommend", *args, "--margin", "0", "--vary", "tp=1", "--max-gpus", str(MOST), "--max-trials", "0")
         return Case(form, truth, int(found["best"]["gpus"]) if found["best"] else MOST + 1, found)
 
     def size(self, args: list[str], guess: int) -> int:

@@ -148,6 +148,7 @@ func (q *corpusQuestion) costBy(program, log string) float64 {
 	args := []string{
 		"recommend", log, "--json", "--quiet",
 		"--max-trials", "0",
+		"--margin", "0",
 		"--attain", fmt.Sprint(q.attain),
 		"--max-gpus", fmt.Sprint(q.maxGPUs),
 	}

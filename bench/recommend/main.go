@@ -83,7 +83,7 @@ func main() {
 	}
 
 	var searchUsage, sweepUsage resourceUsage
-	answer := searchUsage.ask("recommend", "--vary", "tp=2,4,8", "--max-gpus", fmt.Sprint(maxGPUs))
+	answer := searchUsage.ask("recommend", "--margin", "0", "--vary", "tp=2,4,8", "--max-gpus", fmt.Sprint(maxGPUs))
 	fmt.Printf("recommend:  $%v an hour, proven: %v; %v\n",
 		answer.Get("best.usd_per_hour"), answer.Get("search.proven"), searchUsage)
 

@@ -136,7 +136,7 @@ func (b *benchmark) check(q question) (text string, agrees bool) {
 
 // recommend runs a question on one core, so that no trial is started on a guess.
 func (b *benchmark) recommend(q question, flags ...string) (r result) {
-	command := []string{"recommend", "--json", "--progress", "json", "--jobs", "1"}
+	command := []string{"recommend", "--margin", "0", "--json", "--progress", "json", "--jobs", "1"}
 	cmd := exec.Command(b.program, slices.Concat(command, q.flags, flags)...)
 	cmd.Dir = b.dir
 	var printed, messages bytes.Buffer

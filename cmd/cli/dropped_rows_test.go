@@ -93,7 +93,7 @@ var flagValues = map[string]string{
 
 	"--slo": "ttft<=90ms", "--attain": "50%", "--window": "2s", "--fail-on": "p99_ttft>1ms", "--vary": "engine.max_num_seqs=1,2", "--space": "space.yaml",
 	"--also": "fp8", "--borders": "3000", "--frontier": "", "--max-gpus": "1",
-	"--max-trials": "0", "--model-error": "90%", "--margin": "15%", "--shard": "0/2",
+	"--max-trials": "0", "--model-error": "90%", "--margin": "60%", "--shard": "0/2",
 	"--bucket": "long", "--pool": "decode", "--pass-log": "b/passes.jsonl", "--requests": "",
 
 	"--all": "", "--by": "prompt-length=3000", "--fail-on-regression": "p90_ttft=1%", "--failures": "ignore", "--primary": "p99_tpot", "--show": "20%",

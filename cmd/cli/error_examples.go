@@ -36,7 +36,7 @@ var commonUses = map[string]commonUse{
 		keepsRemedies: true,
 	},
 	"recommend": {
-		example:    []string{"reprise recommend examples/gateway.csv" + exampleHardware + exampleSLO + " --margin 15%"},
+		example:    []string{"reprise recommend examples/gateway.csv" + exampleHardware + exampleSLO},
 		takesMeans: true,
 	},
 	"fleet": {example: []string{"reprise fleet examples/gateway.csv" + exampleHardware + exampleSLO}},

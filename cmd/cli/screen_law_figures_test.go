@@ -118,6 +118,8 @@ var figureMeanings = []figureMeaning{
 
 	{verbs: "recommend", words: `^# × `, paths: []string{"best.gpus"}},
 	{verbs: "recommend", words: `\$# an hour`, paths: []string{"best.usd_per_hour"}},
+	{verbs: "recommend", words: `#% slower than predicted`, paths: []string{"margin"}},
+	{verbs: "recommend", words: `a margin of #%`, paths: []string{"margin", "dropped_margin.margin"}},
 	{verbs: "recommend", words: `load needs # GPU`, paths: []string{"shortfall.needed_gpus"}},
 	{verbs: "recommend", words: `closest fleet \(# × `, paths: []string{"closest.gpus"}, isContext: true},
 	{verbs: "recommend", words: `closest fleet.*attainment of #%`, paths: []string{"closest.lowest_attainment"}},

@@ -74,6 +74,12 @@ func userScaling(base *config.Base) (fleet.Scaling, error) {
 	return fleet.Scaling(merged.Written().Cluster.Scaling), err
 }
 
+// MaxInstances returns the maximum that the user has given the autoscaler, or 0 if there is none.
+func MaxInstances(base *config.Base) (int, error) {
+	scaling, err := userScaling(base)
+	return optional.Or(scaling.Max, 0), err
+}
+
 // withSearchBounds completes the user's bounds: at least one instance, and without a maximum up to twice the fixed fleet.
 // Neither exceeds affordableInstances, unless that is 0.
 func withSearchBounds(scaling fleet.Scaling, fixedInstances, affordableInstances int) fleet.Scaling {

@@ -67,7 +67,7 @@ func (s *Study) tuneAutoscaler(
 		MeanInFlight: sized.InFlight(),
 		MaxGPUs:      s.UserMaxGPUs,
 		Today:        answer.adequateAutoscaler(scope, s.UserMaxGPUs),
-		SlowerFactor: 1 + s.ModelError,
+		SlowerFactor: 1 + s.speedError(),
 		HasMargin:    s.Margin > 0,
 		Progress:     s.TriedThreshold,
 	})

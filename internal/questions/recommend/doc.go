@@ -36,8 +36,9 @@
 // confirming for each load (maxload.go). --frontier runs concurrency sweeps instead (frontier.go). No step depends
 // on the order in which trials end, so the answer is the same on any number of cores.
 //
-// With --margin, the selection and the assumptions run on slower servers, and the winner is then described at the
-// predicted speed (search/settled_slowdown.go).
+// With a margin, the selection and the assumptions run on slower servers, and the winner is then described at the
+// predicted speed (search/settled_slowdown.go). margin.go says when a search has one by default, and when it drops that.
+// Any step may reject a search's result, which amends the question and searches again (search_again.go).
 //
 // If no fleet holds on the GPUs that the user has stated, [Study.FillShortfall] explores and confirms with more GPUs, and
 // then with less load (shortfall.go).

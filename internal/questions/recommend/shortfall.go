@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -62,23 +63,29 @@ func (s *Study) FillShortfall(ctx context.Context, answer *Answer) error {
 	return errors.Join(neededErr, s.findServedLoad(ctx, answer))
 }
 
-// findNeededFleet repeats the search with more GPUs, until it has a confirmed fleet.
+// findNeededFleet repeats the search with more GPUs, until it has a confirmed fleet. It begins with the default margin
+// again, as the command with more GPUs would.
 func (s *Study) findNeededFleet(ctx context.Context, answer *Answer) (err error) {
 	const minSearchedGPUs = 8
 	defer s.trialBuilder.Runner.LookAhead(ctx)()
 
-	larger := &Study{Question: s.Question, trialBuilder: s.trialBuilder}
+	larger := &Study{Question: s.Question, trialBuilder: s.trialBuilder, defaultMargin: s.defaultMargin}
 	larger.MaxGPUs = max(minSearchedGPUs, oversizeFactor*s.MaxGPUs)
-	larger.space, err = s.space.Scope().WithMaxGPUs(larger.MaxGPUs).List(ctx, nil)
+	larger.Margin = cmp.Or(s.defaultMargin.first, s.Margin)
+	larger.listedSpace, err = s.space.Scope().WithMaxGPUs(larger.MaxGPUs).List(ctx, nil)
 	if err != nil {
 		return err
 	}
-	if _, err := larger.chooseDrafts(ctx, larger.space); err != nil {
-		return err
-	}
 
-	attempt := &loadAttempt{selection: search.NewSelection(larger.space, s.Effort)}
-	attempt.confirmedFleet, err = attempt.selection.FindCheapest(ctx, larger.draftChoice.GuessedGPUs)
+	attempt := &loadAttempt{}
+	err = larger.searchUntilAccepted(ctx, func() (err error) {
+		attempt.selection = search.NewSelection(larger.space, larger.Effort)
+		attempt.confirmedFleet, err = attempt.selection.FindCheapest(ctx, larger.draftChoice.GuessedGPUs)
+		if err != nil {
+			return err
+		}
+		return larger.checkMargin(ctx, attempt.selection, search.FleetOf(larger.space.Scope(), attempt.confirmedFleet))
+	})
 	if err != nil {
 		return err
 	}
@@ -95,6 +102,9 @@ func (s *Study) findNeededFleet(ctx context.Context, answer *Answer) (err error)
 		shortfall.NeededGPUs = new(needed.NumGPUs())
 		shortfall.NeededFleet = search.FleetOf(larger.space.Scope(), needed)
 		shortfall.OnlyOfClosest = study.WithoutSubjectsOf(shortfall.OnlyOfClosest, needed.FindingsUnder(&answer.Target))
+	}
+	if needed != nil && larger.hasDefaultMargin() {
+		shortfall.NeededMargin = larger.Margin
 	}
 	return nil
 }

@@ -11,6 +11,9 @@ type Shortfall struct {
 	// NeededGPUs is the size of NeededFleet, which holds at the given load. Both are nil if none was found.
 	NeededGPUs  *int   `json:"needed_gpus"`
 	NeededFleet *Fleet `json:"needed_fleet,omitempty"`
+	// NeededMargin is the default margin of NeededFleet, whose figures are then those of slower servers. The rest of the
+	// answer has no margin.
+	NeededMargin float64 `json:"needed_margin,omitempty"`
 	// SearchedGPUs is the size up to which that fleet was sought, or 0 if the search has reached no verdict.
 	SearchedGPUs int `json:"searched_gpus"`
 

@@ -22,10 +22,10 @@ func RecommendationHeadline(r *study.Recommendation) string {
 		return noFleetHeadline(r)
 	case r.Autoscaler != nil && r.Autoscaler.KeepsToday:
 		return "Keep today's autoscaler: it meets the SLO on " + meanSizeAndPrice(r.Baseline) +
-			", where a fixed fleet needs " + fleetSize(r.Best) + forAnHour(r.Best)
+			", where a fixed fleet needs " + fleetSize(r.Best) + forAnHour(r.Best) + onlyAsPredicted(r)
 	case r.Autoscaler.Winner() != nil:
 		return "An autoscaler serves " + servedModel(r.Best) + " within the SLO on " + meanSizeAndPrice(recommendedFleet(r)) +
-			", which is " + compareWithFixed(r.Autoscaler.Winner()) + " of " + fleetSize(r.Best)
+			", which is " + compareWithFixed(r.Autoscaler.Winner()) + " of " + fleetSize(r.Best) + onlyAsPredicted(r)
 	}
 	return fixedFleetHeadline(r)
 }
@@ -76,8 +76,14 @@ func fixedFleetHeadline(r *study.Recommendation) string {
 	if r.Margin > 0 {
 		text += ", even if " + pronoun + formatMargin(r.Margin) + " slower than predicted"
 	}
+	text += onlyAsPredicted(r)
+
 	if r.Findings.Has("later_traffic") {
-		text += ", but only at the start of the trace: later traffic misses the SLO"
+		conjunction := ", but "
+		if r.DroppedMargin != nil {
+			conjunction = "; and "
+		}
+		text += conjunction + "only at the start of the trace: later traffic misses the SLO"
 	}
 	return text
 }

@@ -115,33 +115,22 @@ func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {
 	_, html := screenAndPage(t, r)
 
 	wantAll(t, screen, "even if they are 12.5 % slower than predicted.", "60 % more traffic at the predicted speed",
-		"no margin about 6 GPUs for $15.00 an hour", "but it lacks the margin", "No cheaper fleet was found with this margin")
+		"no margin about 6 GPUs for $15.00 an hour would do with --margin 0", "but it lacks the margin", "No cheaper fleet was found with this margin")
 	wantNone(t, screen, "if slower", "replaces", "P/D disaggregation, wh")
 	wantAll(t, html, "With no margin, the SLO takes about 6 GPUs")
 	wantNone(t, html, "Disaggregated on h100")
 }
 
-func TestOnlyAnUncorrectedFleetThatFailsOnSlowerServersIsToldOfTheMargin(t *testing.T) {
-	for _, c := range []struct {
-		name                  string
-		extraGPUs, correction float64
-		maxLoad               *float64
-		want                  string
-	}{
-		{name: "it fails", extraGPUs: 1, want: "(see --margin)"},
-		{name: "it holds"},
-		{name: "a correction", extraGPUs: 1, correction: 1.1},
-		{name: "the highest load", extraGPUs: 1, maxLoad: new(2.0)},
+func TestTheFirstSentenceSaysWhyAFleetLacksTheDefaultMargin(t *testing.T) {
+	for reason, want := range map[study.MarginObjection]string{
+		study.NoFleetHolds:      "no fleet was found with a margin of 15 %",
+		study.ExceedsAutoscaler: "a margin of 15 % takes more servers than the autoscaler's maximum",
+		study.TodaySuffices:     "a margin of 15 % costs more than today's fleet, which meets the SLO in your log",
 	} {
-		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), MaxLoad: c.maxLoad}
-		r.Best.Expected = &metrics.Expected{}
-		r.Best.Deployments[0].Correction = c.correction
-		r.Sensitivity = study.Sensitivity{
-			Factor: 1.25,
-			Slower: &study.Fleet{GPUs: r.Best.GPUs + c.extraGPUs, Deployments: r.Best.Deployments},
-		}
+		r := splitOnTwoGPUTypes(t)
+		r.DroppedMargin = &study.DroppedMargin{Margin: 0.15, Reason: reason}
 
-		expect.Says(t, c.name, marginAdvice(r, onScreen), c.want)
+		wantAll(t, RecommendationHeadline(r), ", but only at the predicted speed: "+want)
 	}
 }
 

@@ -74,7 +74,12 @@ func describeNeededFleet(r *study.Recommendation, medium outputMedium) string {
 	if isOnStatedGPUType(r, fleet) {
 		size = human.Counted(*r.Shortfall.NeededGPUs, "GPU") + " (" + poolsOf(fleet) + ")" + otherLevers(fleet, "")
 	}
-	return size + forAnHour(fleet) + medium.hint("; for details, use "+r.Shortfall.NeededFlags)
+
+	text := size + forAnHour(fleet)
+	if margin := r.Shortfall.NeededMargin; margin > 0 {
+		text += " with a margin of " + formatMargin(margin)
+	}
+	return text + medium.hint("; for details, use "+r.Shortfall.NeededFlags)
 }
 
 func describeServedLoad(r *study.Recommendation, medium outputMedium) string {

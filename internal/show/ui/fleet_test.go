@@ -78,6 +78,24 @@ func TestOnlyTheSearchHasAMargin(t *testing.T) {
 	}
 }
 
+func TestAMarginOfZeroIsStated(t *testing.T) {
+	for _, value := range []string{"0", ""} {
+		s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(6, true)}))
+
+		s.postForm("/fleet", "margin", value)
+
+		var searchArgs []string
+		for _, c := range s.takeCommands() {
+			if c.args[0] == "recommend" {
+				searchArgs = c.args
+			}
+		}
+		if !slices.Contains(searchArgs, "--margin=0%") {
+			t.Errorf("with %q in the field, the search ran %q", value, searchArgs)
+		}
+	}
+}
+
 func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 	// A case wants one search for each of its patterns.
 	for _, c := range []struct{ form, want []string }{

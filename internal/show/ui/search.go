@@ -55,10 +55,9 @@ func (s *fleetSearch) command() command {
 	if prices != nil {
 		cmd = cmd.withArgs(priceField.formatArg(strings.Join(prices, ",")))
 	}
-	if s.form.hasMargin() {
-		cmd = cmd.withArgs(marginField.formatArg(s.form.get(marginField)))
-	}
-	return cmd
+
+	// The field is a stated margin, so an empty one must not leave the search its default.
+	return cmd.withArgs(marginField.formatArg(cmp.Or(s.form.get(marginField), "0")))
 }
 
 // costsMoreThan reports whether even one GPU of the search's cheapest type costs more than usd an hour. It is always

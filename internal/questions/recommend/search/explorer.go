@@ -122,6 +122,6 @@ func (ex *explorer) isLarge() bool {
 		return true
 	}
 
-	calls := ex.scope.Lab.Runner.Calls() + ex.savedCalls
+	calls := ex.scope.Lab.Runner.Calls() - ex.effort.EarlierCalls + ex.savedCalls
 	return calls*(tokensOfACall+ex.scope.Traffic.PromptQuantile(0.5))/tokensOfACall > maxSmallSearchCalls
 }

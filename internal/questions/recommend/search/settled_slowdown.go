@@ -3,7 +3,6 @@ package search
 import (
 	"context"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
@@ -48,13 +47,19 @@ func (st *Settled) AsPredicted() *Settled {
 	return &predicted
 }
 
-// MissesWithMargin reports whether a fleet from outside the search misses the target on slower servers.
-func (st *Settled) MissesWithMargin(ctx context.Context, b *config.Base) (bool, error) {
-	trial, point, err := st.baseSearch.traffic.Run(ctx, st.scope.Lab, b, true)
+// LacksOnlyMargin reports whether a fleet from outside the search meets the target at the predicted speed, but misses it
+// on slower servers. o is its complete run at the predicted speed.
+func (st *Settled) LacksOnlyMargin(ctx context.Context, o *Outcome) (bool, error) {
+	predicted, err := st.AsPredicted().Judged(ctx, o)
+	if err != nil || !predicted.Meets {
+		return false, err
+	}
+
+	trial, point, err := st.baseSearch.traffic.Run(ctx, st.scope.Lab, o.Base, true)
 	if err != nil || trial.Status != study.OK {
 		return err == nil, err
 	}
 
-	fleet, err := st.Judged(ctx, &Outcome{Trial: trial, Point: point, Base: b})
+	fleet, err := st.Judged(ctx, &Outcome{Trial: trial, Point: point, Base: o.Base})
 	return err == nil && !fleet.Meets, err
 }
