@@ -117,11 +117,12 @@ func (c *Config) needsUsualDuration() bool {
 	return hasLimit || hasAutoscaler || len(c.Cluster.Faults) > 0
 }
 
-// longestContext returns the largest context length among the pools, in tokens, or 0 if some pool has no known limit.
+// longestContext returns the largest context length among the pools, in tokens, or 0 if some pool has no known limit. It
+// ignores a lowered context, so that setups on different GPUs get the same traffic.
 func (c *Config) longestContext() (longest int) {
 	for _, p := range c.pools() {
 		contextTokens := 0
-		if p.Engine.MaxModelLen != nil {
+		if p.Engine.MaxModelLen != nil && c.loweredByEngine[p.engineKey()].Context == 0 {
 			contextTokens = *p.Engine.MaxModelLen
 		} else if p.Latency.Positions > 0 {
 			contextTokens = p.Latency.Positions

@@ -224,7 +224,7 @@ func TestTheReferenceIsWhatTheTypesSay(t *testing.T) {
 
 func TestTheReferenceTellsZeroFromNull(t *testing.T) {
 	page := config.Reference()
-	for _, row := range []string{"withdraw_delay_ms` | `0` |", "`max_model_len` (`--max-model-len`) | no limit |", "`pipeline_parallel_size` (`--pp`) | 1 |"} {
+	for _, row := range []string{"withdraw_delay_ms` | `0` |", "`max_queued_requests` | no limit |", "`pipeline_parallel_size` (`--pp`) | 1 |"} {
 		if !strings.Contains(page, row) {
 			t.Errorf("the reference lacks %q", row)
 		}

@@ -155,6 +155,7 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 // uses the common engine.
 func (p *LoadPoint) SimulateFitted(ctx context.Context, m latency.Model) (requests []fit.Request, err error) {
 	plan := p.config.Plan()
+	plan.IsOfMeasuredServers = true
 	plan.Arrival = workload.Defaults()
 	plan.Limits = workload.Limits{}
 	plan.Window = metrics.Window{}

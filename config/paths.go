@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
@@ -115,6 +116,10 @@ func (c *Config) portableJSON(plan *run.Plan) (json.RawMessage, error) {
 	stored.Arrival.FromS = plan.Arrival.FromS
 	if c.pilotsInitialSize() {
 		stored.Cluster.NumInstances = new(plan.Pools[0].Instances)
+	}
+	for key, tokens := range c.defaultContextsByKey(plan) {
+		field, _ := keys.Lookup(&stored, key)
+		field.Set(reflect.ValueOf(&tokens))
 	}
 	if c.derivedServedModels != nil {
 		stored.Cluster.ServedModels = c.derivedServedModels

@@ -208,7 +208,10 @@ func (c *Config) observedFleet(rebuilt *frommetrics.Traffic) (_ *run.Plan, hasRo
 		set = append(set, tunable.Router+"="+router)
 	}
 
-	resolved, err := deployed.Without("arrival", "limits", "metrics", "output", "cluster.faults").config.With(set...)
+	resolved, err := deployed.Without("arrival", "limits", "metrics", "output", "cluster.faults").AsMeasured().config.With(set...)
+	if err == nil && c.loweredByEngine != nil {
+		err = resolved.resolveWithLimits(c.loweredByEngine)
+	}
 	if err != nil {
 		return nil, false, err
 	}

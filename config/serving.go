@@ -25,6 +25,9 @@ func PrepareServing(c *Config, o Options) (*Serving, error) {
 	s := &Serving{config: c}
 	plan, options, err := s.folder.begin(c, &o)
 	if err == nil {
+		plan, err = c.planThatStarts(plan, nil)
+	}
+	if err == nil {
 		err = c.fillRunInfo(plan, o.Tool)
 	}
 	if err == nil {

@@ -168,6 +168,9 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		s.trace = cfg.checkRebuiltTraffic(s.trace)
 	}
 
+	if err == nil {
+		plan, err = cfg.planThatStarts(plan, s.trace)
+	}
 	if err == nil && cfg.hasSearchWarmUp {
 		cfg.renewSearchWarmUp(s.trace)
 		plan.Window = cfg.Metrics

@@ -10,7 +10,7 @@ type Settings struct {
 
 	BlockSize                 int      `yaml:"block_size" json:"block_size" doc:"tokens per KV block (sglang: 1, trtllm: 32)"`
 	NumGPUBlocks              int      `yaml:"num_gpu_blocks" json:"num_gpu_blocks" doc:"KV blocks per data-parallel rank (the vllm rules reserve one); with latency.gpu, as many as fit"`
-	MaxModelLen               *int     `yaml:"max_model_len" json:"max_model_len" doc:"maximum tokens of prompt plus output" null:"no limit"`
+	MaxModelLen               *int     `yaml:"max_model_len" json:"max_model_len" doc:"maximum tokens of prompt plus output" null:"the model's context, or no limit without a GPU and a model"`
 	MaxNumSeqs                int      `yaml:"max_num_seqs" json:"max_num_seqs" doc:"maximum concurrent requests under continuous batching; with latency.gpu, the default is the engine's"`
 	MaxNumBatchedTokens       int      `yaml:"max_num_batched_tokens" json:"max_num_batched_tokens" doc:"token budget of a forward pass; with latency.gpu, the default is the engine's"`
 	DPSize                    int      `yaml:"dp_size" json:"dp_size" doc:"attention data-parallel ranks per instance"`

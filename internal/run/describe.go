@@ -113,7 +113,8 @@ func DescribeSystem(plan *Plan) string {
 	}
 	return human.Join("; ", text,
 		describePools(plan, (*Pool).describeCorrection),
-		describePools(plan, (*Pool).DescribeRouting))
+		describePools(plan, (*Pool).DescribeRouting),
+		metrics.DescribeLoweredLimits(plan.Deployments()))
 }
 
 // DescribeDrafts names the pool's speculative decoding, or returns "".

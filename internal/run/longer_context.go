@@ -36,8 +36,9 @@ func (o *contextOverflows) add(row *metrics.Row) {
 	}
 }
 
-// fitContextAdvice gives a length to the findings that advise a longer context. It removes the advice from a finding if no
-// length that the servers allow would serve one of its calls in full. t is nil for a server.
+// fitContextAdvice gives a length to the findings that advise a longer context. If no length that the servers allow would
+// serve one of a finding's calls in full, it removes the advice, unless only the model's own context is in the way. t is nil
+// for a server.
 func (s *service) fitContextAdvice(findings metrics.Findings, t trace.Trace) error {
 	advisesContext := func(f metrics.Finding) bool { return f.Advice.Key == tunable.MaxModelLen }
 	if !slices.ContainsFunc(findings, advisesContext) {
@@ -72,9 +73,12 @@ func (s *service) fitContextAdvice(findings metrics.Findings, t trace.Trace) err
 		if f.Code == "clipped" {
 			callTokens = all.clippedTokens
 		}
-		if slices.ContainsFunc(callTokens, func(tokens int) bool { return tokens <= contextTokens }) {
+		switch {
+		case slices.ContainsFunc(callTokens, func(tokens int) bool { return tokens <= contextTokens }):
 			findings[i] = slo.WithAdvice(f, remedy)
-		} else {
+		case slices.ContainsFunc(pools, func(pool *Pool) bool { return s.plan.DefaultContext(pool) > 0 }):
+			findings[i] = slo.WithAdvice(f, s.plan.extendedContextAdvice(neededTokens))
+		default:
 			findings[i] = slo.WithAdvice(f, advice.Advice{})
 		}
 	}
@@ -101,8 +105,7 @@ func longestCallOfTasks(t trace.Trace) (maxTokens int, err error) {
 // longerContext returns the advice that raises the context of some pools towards neededTokens, with the length that they
 // then have. That is 0 if it cannot be raised.
 func (p *Plan) longerContext(pools []*Pool, neededTokens int) (remedy advice.Advice, contextTokens int) {
-	const step = deploy.ContextStep
-	contextTokens = (neededTokens + contextMarginTokens + step - 1) / step * step
+	contextTokens = deploy.RoundUpContext(neededTokens + contextMarginTokens)
 
 	// A key may also set the context of a pool that needs no longer one.
 	for i := range p.Pools {

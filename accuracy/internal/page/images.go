@@ -114,12 +114,16 @@ func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 // simulateSummary simulates a configuration on t, or on the configured trace if t is nil. onRow, if not nil, receives
 // each request's results.
 func simulateSummary(sources config.Sources, t trace.Trace, onRow func(*metrics.Row)) (*metrics.Summary, error) {
-	c, err := config.Load(sources)
+	base, err := config.LoadBase(sources)
+	if err != nil {
+		return nil, err
+	}
+	point, err := base.AsMeasured().Resolve()
 	if err != nil {
 		return nil, err
 	}
 
-	s, err := config.Prepare(context.Background(), c, config.Options{Trace: t, Workers: 1, Row: onRow})
+	s, err := config.Prepare(context.Background(), point.Config, config.Options{Trace: t, Workers: 1, Row: onRow})
 	if err != nil {
 		return nil, err
 	}

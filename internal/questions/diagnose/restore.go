@@ -126,6 +126,8 @@ func (d *diagnoser) resolveConfig() (*sweep.Point, error) {
 	d.trialBuilder = &sweep.TrialBuilder{
 		Runner: trial.NewRunner(0, nil),
 		Target: study.Target{SLA: d.Target, Attain: d.Attain},
+
+		LowersDefaults: true,
 	}
 
 	var base *config.Base

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
@@ -44,17 +43,17 @@ func newLayoutSearch(base *config.Base) *deploy.LayoutSearch[layout] {
 
 	search.Mend = func(l layout) (layout, bool) {
 		lowered := maps.Clone(l)
-		start := func(sequences, _ int) *run.Pool {
-			lowered[tunable.MaxNumSeqs] = sequences
-			if sequences == 0 || !canStart(search, lowered) {
+		start := func(limits deploy.Limits) *deploy.Deployment {
+			lowered[tunable.MaxNumSeqs] = limits.Sequences
+			if limits.Sequences == 0 || !canStart(search, lowered) {
 				return nil
 			}
 			attempt, _ := resolveLayout(base, lowered)
-			return attempt.pool
+			return &attempt.pool.Deployment
 		}
 
-		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: base.Mentions(tunable.MaxNumSeqs)}.Limits()
-		lowered[tunable.MaxNumSeqs] = sequences
+		limits, ok := deploy.Repair{Start: start, FixedSequences: base.Mentions(tunable.MaxNumSeqs)}.Limits()
+		lowered[tunable.MaxNumSeqs] = limits.Sequences
 		return lowered, ok
 	}
 

@@ -30,12 +30,14 @@ func mustFind(t *testing.T, set string, owned int, gpus ...string) *study.Recomm
 func simulateShortRun(t *testing.T, set string) *metrics.Summary {
 	t.Helper()
 	const load = "trace.input=1000 trace.output=200 arrival.concurrency=1 limits.requests=2 latency.model_name="
-	c, err := config.Load(config.Sources{Set: strings.Fields(load + set)})
+	base, err := config.LoadBase(config.Sources{Set: strings.Fields(load + set)})
+	expect.NoError(t, err)
+	point, err := base.AsMeasured().Resolve() // so that no default is lowered
 	if err != nil {
 		return nil
 	}
 
-	summary, err := (&startAttempt{point: config.Point{Config: c}}).simulate(t.Context())
+	summary, err := (&startAttempt{point: point}).simulate(t.Context())
 	expect.NoError(t, err)
 	if summary.Findings.Has("would_not_start") {
 		return nil

@@ -3,6 +3,7 @@ package sweep
 import (
 	"encoding/json"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -30,20 +31,21 @@ func (tb *TrialBuilder) lendTraceToRemedies(err error, b *config.Base) {
 	}
 
 	if t := tb.Trace(b); t != nil && t.Header().Format != frommeans.Format {
-		retry.LongestRequest = func() (tokens int, isRequired bool) { return tb.longestCall(b), false }
+		retry.LongestRequest = func() (tokens int, isRequired bool) { return tb.longestCall(b, math.MaxInt32), false }
 	}
 }
 
-// longestCall is [work.Spec.LongestCall]. It makes one pass over a trace for all configurations with the same load.
-func (tb *TrialBuilder) longestCall(b *config.Base) int {
+// longestCall is [work.Spec.LongestCallUpTo]. It makes one pass over a trace for all configurations with the same load.
+func (tb *TrialBuilder) longestCall(b *config.Base, maxPromptTokens int32) int {
 	c := b.Written()
 	spec := work.Spec{Trace: tb.Trace(b), Arrival: c.Arrival, Limits: c.Limits, Window: c.Metrics, Seed: c.Seed}
-	load, err := json.Marshal([]any{c.Arrival, c.Limits, c.Metrics, c.Seed})
+	scan := func() int { return spec.LongestCallUpTo(maxPromptTokens) }
+	load, err := json.Marshal([]any{c.Arrival, c.Limits, c.Metrics, c.Seed, maxPromptTokens})
 	if err != nil { // JSON has no infinite numbers
-		return spec.LongestCall()
+		return scan()
 	}
 
-	compute, _ := tb.longestCalls.LoadOrStore(traceKey(b)+string(load), sync.OnceValue(spec.LongestCall))
+	compute, _ := tb.longestCalls.LoadOrStore(traceKey(b)+string(load), sync.OnceValue(scan))
 	return compute.(func() int)()
 }
 

@@ -31,6 +31,7 @@ func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of 
 
 // Prepare checks a grid and reads its traces. It rejects a grid of which no point is possible.
 func (tb *TrialBuilder) Prepare(base *config.Base, g Grid) error {
+	tb.LowersDefaults = true
 	if err := g.CheckDrafts(base); err != nil {
 		return err
 	}
@@ -242,6 +243,7 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 		}
 	}
 
+	sweep.Lowered = loweredSetups(axes, rows)
 	sweep.Job = areJobs(axes, rows)
 	for i := range rows {
 		rows[i].Unreached = isLoadUnreached(axes, rows[i].Trial)

@@ -49,8 +49,10 @@ type Sweep struct {
 	Points []Point `json:"points,omitempty"`
 	// SlowerFactor multiplies the forward pass times of the slower points. It is 0 without --model-error.
 	SlowerFactor float64 `json:"slower_factor,omitempty"`
-	// Repairs are lowered defaults with which the servers would start. They are set if the servers do not start as
-	// configured, and only the load varies.
+	// Lowered lists the setups that ran with lower limits than their engine's defaults.
+	Lowered []LoweredSetup `json:"lowered,omitempty"`
+	// Repairs are lowered defaults with which the servers of a command or a manifest would start. They are set if these
+	// do not start as they are, and only the load varies.
 	Repairs []Repair `json:"repairs,omitempty"`
 	// LongestRequest bounds the tokens of a prompt and its output. It is set if only the load varies, and the servers
 	// would fail to start or would reject requests. If their layout has no room for such a request, Layout is the

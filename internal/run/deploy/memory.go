@@ -22,6 +22,9 @@ func (d *Deployment) DescribeLimits(into *metrics.Deployment) {
 		into.MaxModelLen = min(into.MaxModelLen, d.Longest())
 	}
 
+	into.MaxModelLenLowered = d.Facts.Lowered.Context > 0
+	into.MaxNumSeqsLowered = d.Facts.Lowered.Sequences > 0
+
 	into.CacheOrigin = d.CacheOrigin()
 	into.MaxNumSeqs = d.Engine.MaxNumSeqs
 	into.TokenBudget = max(0, *tokenBudget(&d.Engine))

@@ -36,7 +36,10 @@ func (s Spec) Selected() trace.Trace {
 
 // LongestCall returns the most tokens of a prompt and its output among the calls of [Spec.Selected] that the limit on
 // requests may let through. The servers' speed decides how far a task gets, so all its calls count.
-func (s Spec) LongestCall() (tokens int) {
+func (s Spec) LongestCall() int { return s.LongestCallUpTo(math.MaxInt32) }
+
+// LongestCallUpTo is [Spec.LongestCall] without the calls whose prompt has more than maxPromptTokens.
+func (s Spec) LongestCallUpTo(maxPromptTokens int32) (tokens int) {
 	numCallsLeft := math.MaxInt
 	if startsInOrder := s.Arrival.Users == nil && s.Arrival.Scenario == ""; startsInOrder {
 		numCallsLeft = *cmp.Or(s.Limits.Requests, &numCallsLeft)
@@ -53,7 +56,9 @@ func (s Spec) LongestCall() (tokens int) {
 		}
 
 		for i := range task.Nodes {
-			tokens = max(tokens, int(task.Nodes[i].InputTokens)+int(task.Nodes[i].OutputTokens))
+			if node := &task.Nodes[i]; node.InputTokens <= maxPromptTokens {
+				tokens = max(tokens, int(node.InputTokens)+int(node.OutputTokens))
+			}
 		}
 		return nil
 	})

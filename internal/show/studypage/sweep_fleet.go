@@ -17,7 +17,8 @@ const firstRunNote = " (in the first run)"
 // sharedFleet describes the fleet of a sweep without the fields that its axes vary. If it cannot leave one out, it says
 // that this is the fleet of the first trial.
 func sharedFleet(s *study.Sweep, records []study.Record) string {
-	text := s.System
+	system := strings.TrimSuffix(s.System, "; "+metrics.DescribeLoweredLimits(s.Deployments)) // see [describeLoweredSetups]
+	text := system
 	for _, axis := range s.Axes {
 		if text == "" || !changesFleetText(axis) || !varies(records, axis) {
 			continue
@@ -27,12 +28,26 @@ func sharedFleet(s *study.Sweep, records []study.Record) string {
 		if len(s.Deployments) == 1 {
 			fields = fieldsSetBy(axis, s.Deployments[0], records)
 		}
-		if fields == nil || !strings.Contains(s.System, fields[0]) {
-			return s.System + firstRunNote
+		if fields == nil || !strings.Contains(system, fields[0]) {
+			return system + firstRunNote
 		}
 		for _, field := range fields {
 			text = strings.Replace(text, field, "", 1)
 		}
+	}
+	return text
+}
+
+// describeLoweredSetups says which defaults were lowered so that the servers start, and in which setups. It may return "".
+func describeLoweredSetups(s *study.Sweep) (text string) {
+	const maxNamed = 4
+	for i, setup := range s.Lowered {
+		if numLeft := len(s.Lowered) - i; i >= maxNamed && numLeft > 1 {
+			return text + "; lowered limits in " + human.Counted(numLeft, "other setup")
+		}
+
+		where := study.Place{Axes: s.Axes, Labels: setup.Labels}.Where()
+		text = human.Join("; ", text, human.Join(", ", where, metrics.DescribeLoweredLimits(setup.Deployments)))
 	}
 	return text
 }

@@ -87,7 +87,6 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 type setupResult struct {
 	letter       string
 	autoLayout   *study.Instance // the smallest layout that fits, if the form sets none and one GPU is too small
-	repairs      []study.Repair  // the defaults that were lowered so that the servers start
 	points       []study.Point   // in the order of their trials
 	knee         *study.Knee
 	deployments  []metrics.Deployment
@@ -187,7 +186,6 @@ func (r *setupResult) finish(form *checkedForm, document *sweepDocument, err err
 	*r = setupResult{
 		letter:      r.letter,
 		autoLayout:  r.autoLayout,
-		repairs:     r.repairs,
 		points:      sweep.Points,
 		deployments: sweep.Deployments,
 		headline:    document.headline,
@@ -215,13 +213,12 @@ func (r *setupResult) contextTooShort(key, value string) bool {
 		r.sweep != nil && toNumber(value) < float64(r.sweep.LongestRequest)
 }
 
-// runSetup runs the command of a setup, and makes each change to the setup through update. If the requests fit only
-// with lowered defaults, or only on more GPUs and the form sets no layout,
-// it applies that change and runs the command again.
+// runSetup runs the command of a setup, and makes each change to the setup through update. If the requests fit only on
+// more GPUs and the form sets no layout, it runs the command again with such a layout.
 func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupResult, update func(change func())) {
 	var result sweepDocument
 	err := s.executor.runJSON(ctx, form.sweepCommand(setup), &result, func(e study.Event) {
-		if e.Point == nil || e.Point.Reason != study.WouldNotStart { // a repair may follow
+		if e.Point == nil || e.Point.Reason != study.WouldNotStart { // a larger layout may follow
 			update(func() { setup.applyEvent(e) })
 		}
 	})
@@ -231,18 +228,12 @@ func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupRe
 		largerLayout = cmdErr.Shortage.Layout
 	}
 
-	// The nil checks end the recursion: the layout grows once at most, and each layout gets one set of repairs.
-	switch {
-	case result.Repairs != nil && setup.repairs == nil:
-		update(func() {
-			*setup = setupResult{letter: setup.letter, autoLayout: setup.autoLayout, repairs: result.Repairs}
-		})
-	case largerLayout != nil && setup.autoLayout == nil && form.leavesLayoutOpen(setup.letter):
-		update(func() { *setup = setupResult{letter: setup.letter, autoLayout: largerLayout} })
-	default:
+	// The layout grows once at most, which ends the recursion.
+	if largerLayout == nil || setup.autoLayout != nil || !form.leavesLayoutOpen(setup.letter) {
 		update(func() { setup.finish(form, &result, err) })
 		return
 	}
+	update(func() { *setup = setupResult{letter: setup.letter, autoLayout: largerLayout} })
 	s.runSetup(ctx, form, setup, update)
 }
 

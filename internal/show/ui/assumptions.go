@@ -124,7 +124,7 @@ func (r *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
 // renderCautions shows the warnings that may change the user's decision.
 // Unlike the assumptions, they are not collapsed.
 func (r *setupResult) renderCautions(form *checkedForm) g.Node {
-	nodes := g.Map(r.repairs, func(repair study.Repair) g.Node {
+	nodes := g.Map(study.RepairsOf(r.deployments), func(repair study.Repair) g.Node {
 		f, _ := setupField(repair.Key)
 		return h.P(h.Class("caution"),
 			g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",

@@ -115,17 +115,18 @@ func TestACardHasOneCapacityAndItsLowestScenario(t *testing.T) {
 	}
 }
 
-func TestALoweredContextReachesTheCardItsCommandAndTheSearch(t *testing.T) {
+func TestALoweredContextReachesTheCardAndTheSearch(t *testing.T) {
+	withPoolFields := func(fields string) string {
+		return strings.Replace(sweepJSON(2, true), `"deployments":[{`, `"deployments":[{`+fields, 1)
+	}
 	s := startServer(t, fakeSearchRunner("{}", map[string]string{
-		"--tp=2":               `{"points":[{"load":4,"purpose":"given","reason":"would not start"}],"repairs":[{"key":"engine.max_model_len","value":9216}]}`,
-		"--max-model-len=9216": sweepJSON(2, true),
+		"--tp=2": withPoolFields(`"max_model_len":9216,"max_model_len_lowered":true,`),
 	}))
 	form := []string{"a.tp", "2", "b.gpu", "h100-sxm", "margin", "0"}
 
 	got := s.postForm("/answer", form...)
 	wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "“Max context” was lowered to 9,216")
 	wantIn(t, visibleText(got["headline"]), "Setup A (2 ×")
-	expect.Same(t, "commands with that context", strings.Count(got["commands"], "--max-model-len 9216"), 1)
 
 	wantIn(t, s.postForm("/fleet", form...)["fleet"], "That is setup A")
 }

@@ -152,9 +152,6 @@ func (cf *checkedForm) sweepCommand(setup *setupResult) command {
 			cmd = cmd.withArgs(f.formatArg(strconv.Itoa(setup.autoLayout.Settings[f.configKey])))
 		}
 	}
-	for _, r := range setup.repairs {
-		cmd = cmd.withArgs(settingArg(r.Key, strconv.Itoa(r.Value)))
-	}
 
 	cmd = cf.withTraffic(cmd, setup.letter)
 	if cf.isBatch() {

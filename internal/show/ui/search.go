@@ -245,6 +245,7 @@ func isSameFleet(a, b *setupResult) bool {
 	normalize := func(d metrics.Deployment) metrics.Deployment {
 		d.Memory = nil
 		d.Holds = nil
+		d.MaxModelLenLowered, d.MaxNumSeqsLowered = false, false // a search states the same values
 		if d.Instances*d.DataParallel <= 1 {
 			d.Router = ""
 		}

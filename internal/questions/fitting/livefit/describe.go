@@ -127,7 +127,7 @@ func (p *Probe) preferReportedCache(userConfig *config.Base, report *serverinfo.
 
 // planOf resolves a configuration and builds its latency models. It refuses a kind of model that cannot be corrected.
 func planOf(base *config.Base) (*run.Plan, error) {
-	resolved, err := base.Resolve()
+	resolved, err := base.AsMeasured().Resolve()
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
@@ -151,7 +152,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 			if err := withRoom.err; err != nil {
 				t.Errorf("%s: %v leaves no room: %v", name, start.repairs, err)
 			}
-			sequences, context = 0, repaired+room+sweep.ContextStep
+			sequences, context = 0, repaired+room+deploy.ContextStep
 		}
 		if scope.startWithLimits(scope.Fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
