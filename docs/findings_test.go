@@ -70,7 +70,7 @@ func stringLiteral(e ast.Expr) (text string) {
 }
 
 // storedOnlyCodes are those that no new run gets. Stored summaries have them, and users may name them in --fail-on.
-var storedOnlyCodes = []string{"converted_blocks", "hybrid_blocks", "kept_blocks"}
+var storedOnlyCodes = []string{"converted_blocks", "hybrid_blocks", "kept_blocks", "kept_price"}
 
 // codesInSource returns the codes of the findings that the program makes or reads from stored runs, each with a file.
 func codesInSource(t *testing.T) map[string]string {
