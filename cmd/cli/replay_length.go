@@ -32,7 +32,11 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 	}
 
 	if part, _ := f.preparedWork.LogPart(); part != nil {
-		printProgress(cmd.ErrOrStderr(), "replaying "+part.String())
+		text := "replaying " + part.String()
+		if part.WarmUpS > 0 {
+			text += ", after a warm-up on the " + human.Duration(1000*part.WarmUpS) + " before it"
+		}
+		printProgress(cmd.ErrOrStderr(), text)
 	}
 	printProgress(cmd.ErrOrStderr(),
 		describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.preparedWork))

@@ -222,6 +222,8 @@ func (l SearchLengths) ForFile(file *config.Base, best *study.Trial, numCopies i
 		return withLength(file, durationKey, *statedLengths(cfg).MaxTimeS)
 	case hasLimit:
 		return file
+	case best.Load.Part != nil && best.Load.Part.WarmUpS > 0: // a limit would move the warm-up into the part
+		return file
 	case hasShorterDuration:
 		return withLength(file, timeLimitKey, 1000*limitS)
 	case wasSafeguard && needsNoDuration:

@@ -15,7 +15,7 @@ import (
 // These compute their whole history again, which the real fleet may have had cached.
 func (p *Prepared) ColdPartFindings() (findings metrics.Findings, err error) {
 	const maxPrefillRatio = 1.15
-	fromMs := SkippedMs(p.spec.Arrival)
+	fromMs := p.spec.sentFromMs()
 	if fromMs == 0 {
 		return nil, nil
 	}

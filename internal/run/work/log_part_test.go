@@ -86,7 +86,7 @@ func TestThePeakHasTheMostNewPromptAndOutputTokens(t *testing.T) {
 
 		_, part := preparePart(t, logOf(rival, peak), peakOf40S)
 
-		want := &metrics.LogPart{FromS: 490, ToS: 530, LogS: 1000, AtPeak: true}
+		want := &metrics.LogPart{FromS: 500, ToS: 540, LogS: 1000, AtPeak: true, WarmUpS: 10}
 		expect.Equal(t, name, part, want)
 	}
 }
@@ -99,19 +99,32 @@ func TestAPartHasItsRequestsAndItsWarmUp(t *testing.T) {
 		requests           int
 	}{
 		{settings: peakOf40S,
-			part: "the busiest 40 s*from 8m10s", warmUpS: 10, lastSentS: 19, requests: 10},
-		{settings: `{"arrival": {"from_s": 490, "profile": {"duration_s": 40}}}`,
+			part: "the busiest 40 s*from 8m20s", warmUpS: 10, lastSentS: 19, requests: 10},
+		{settings: `{"arrival": {"from_s": 500, "profile": {"duration_s": 40}}}`,
 			part: "the busiest 40 s", warmUpS: 10, lastSentS: 19, requests: 10},
 		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}, "speedup": 2}}`,
-			part: "the busiest 80 s*from 8m0s", warmUpS: 10, lastSentS: 14.5, requests: 10},
+			part: "the busiest 80 s*from 8m20s", warmUpS: 10, lastSentS: 14.5, requests: 10},
 		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}}, "window": {"warm_up": {"seconds": 3}}}`,
 			part: "the busiest 40 s*from 8m17s", warmUpS: 3, lastSentS: 12, requests: 10},
 		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}}`,
-			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 4, requests: 5},
+			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 5, requests: 6},
 		{settings: `{"arrival": {"from_s": 400}}`,
-			part: "10 min of the log's", warmUpS: 150, lastSentS: 600, requests: 11},
+			part: "10 min of the log's", warmUpS: 150, lastSentS: 750, requests: 11},
 		{settings: `{"arrival": {"from_s": 400, "speedup": 0.25}}`,
-			part: "10 min of the log's", warmUpS: 300, lastSentS: 2400, requests: 11},
+			part: "10 min of the log's", warmUpS: 300, lastSentS: 2700, requests: 11},
+
+		// The log has only 100 s before this part, and its first request is sent too.
+		{settings: `{"arrival": {"from_s": 100}}`,
+			part: "15 min of the log's", warmUpS: 100, lastSentS: 1000, requests: 12},
+
+		// These warm-ups lie inside the part.
+		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}, "limits": {"requests": 99}}`,
+			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 4, requests: 5},
+		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}, "limits": {"max_sim_time_ms": 9e6}}`,
+			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 4, requests: 5},
+		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}}, "KeepsColdStart": true}`,
+			part: "the busiest 40 s*from 8m10s", warmUpS: 10, lastSentS: 19, requests: 10},
+
 		{settings: `{"arrival": {"profile": {"duration_s": 40}}}`,
 			part: "the first 40 s", requests: 1},
 		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 2000}}}`,
@@ -137,7 +150,7 @@ func TestABurstIsMeasuredWhereverItLies(t *testing.T) {
 
 		prepared, part := preparePart(t, log, peakOf40S)
 
-		measuredFromS := part.FromS
+		measuredFromS := part.FromS - part.WarmUpS
 		if warmUp := prepared.Window.WarmUp; warmUp != nil {
 			measuredFromS += *warmUp.Seconds
 		}
@@ -156,21 +169,68 @@ func TestARunThatEndsEarlyIsNotAtThePeak(t *testing.T) {
 
 	prepared.DescribePart(part, summary)
 
-	want := &metrics.LogPart{FromS: 490, ToS: 502, LogS: 1000}
+	want := &metrics.LogPart{FromS: 500, ToS: 502, LogS: 1000, WarmUpS: 10}
 	expect.Equal(t, "part", summary.Load.Part, want)
 }
 
-func TestOnlyTheDefaultWarmUpOfAPartGetsAdviceOnItsQueue(t *testing.T) {
+func TestAPartWithoutRequestsIsRefusedAlthoughItsWarmUpHasSome(t *testing.T) {
+	spec := specWith(t, `{"arrival": {"from_s": 510, "profile": {"duration_s": 40}}}`)
+	spec.Trace = logOf(requestBurst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9})
+
+	_, err := Prepare(spec)
+
+	expect.Says(t, "error", fmt.Sprint(err), "no request arrives in the part")
+}
+
+// A stored replay has the user's part in its workload, and what it sent in its settings. The log has a request each
+// second from 500 to 509 s, and a smaller burst at its start.
+func TestOnlyAReplayWhoseRequestsWouldChangeCannotBeResumed(t *testing.T) {
+	log := logOf(
+		requestBurst{atS: 1, requests: 3, promptTokens: 9, outputTokens: 9},
+		requestBurst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9},
+	)
+	partFrom := func(from, otherSections string) string {
+		return `{"arrival": {"from_s": ` + from + `, "profile": {"duration_s": 40}}` + otherSections + `}`
+	}
+	const limit, warmUp = `, "limits": {"requests": 5}`, `, "metrics": {"warm_up": {"seconds": 10}}`
+
+	for name, c := range map[string]struct {
+		given, storedFrom, sentFrom, otherSections string
+		isRefused, keepsColdStart                  bool
+	}{
+		"requests before the part":  {given: "504", storedFrom: "504", sentFrom: "504", isRefused: true},
+		"a peak that has moved":     {given: `"peak"`, storedFrom: "0", sentFrom: "0", isRefused: true},
+		"it sent those requests":    {given: "504", storedFrom: "504", sentFrom: "494"},
+		"a part from the start":     {given: "0", storedFrom: "0", sentFrom: "0"},
+		"a limit":                   {given: "504", storedFrom: "504", sentFrom: "504", otherSections: limit},
+		"a stated warm-up":          {given: "504", storedFrom: "504", sentFrom: "504", otherSections: warmUp},
+		"a silence before the part": {given: "495", storedFrom: "495", sentFrom: "495", keepsColdStart: true},
+		"a peak between silences":   {given: `"peak"`, storedFrom: "490", sentFrom: "490", keepsColdStart: true},
+	} {
+		state := resumeStateOf(t, partFrom(c.storedFrom, c.otherSections), partFrom(c.sentFrom, ""))
+		spec := specWith(t, partFrom(c.given, ""))
+		spec.Trace = log
+
+		resumed, err := state.Continue(spec)
+
+		expect.Equal(t, name+": refused", err != nil, c.isRefused)
+		expect.Equal(t, name+": measured as it began", resumed.KeepsColdStart, c.keepsColdStart)
+	}
+}
+
+func TestOnlyADefaultWarmUpInsideAPartGetsAdviceOnItsQueue(t *testing.T) {
+	const synthetic = `, "KeepsColdStart": true}`
 	for settings, want := range map[string]string{
-		`{"arrival": {"from_s": 900}}`:                                "--from 10m --window-after 300s",
-		`{"arrival": {"from_s": 930, "profile": {"duration_s": 40}}}`: "--from 10m --window-after 330s --duration 370s",
-		`{"arrival": {"from_s": 100}}`:                                "--from 0s --window-after 100s",
-		`{"arrival": {"from_s": 900, "speedup": 2}}`:                  "--from 300s --window-after 300s",
-		`{"arrival": {"from_s": 900}, "limits": {"requests": 100}}`:   "as it was",
+		`{"arrival": {"from_s": 900}` + synthetic:                                "--from 10m --window-after 300s",
+		`{"arrival": {"from_s": 930, "profile": {"duration_s": 40}}` + synthetic: "--from 10m --window-after 330s --duration 370s",
+		`{"arrival": {"from_s": 100}` + synthetic:                                "--from 0s --window-after 100s",
+		`{"arrival": {"from_s": 900, "speedup": 2}` + synthetic:                  "--from 300s --window-after 300s",
+		`{"arrival": {"from_s": 900}, "limits": {"requests": 100}}`:              "as it was",
 
 		`{"arrival": {"from_s": 0, "profile": {"duration_s": 950}}}`:           "",
 		`{"arrival": {"from_s": 900}, "window": {"warm_up": {"seconds": 30}}}`: "",
-		`{}`: "",
+		`{"arrival": {"from_s": 900}}`:                                         "",
+		`{}`:                                                                   "",
 	} {
 		prepared, part := preparePart(t, logOf(requestBurst{atS: 940, requests: 10, promptTokens: 9, outputTokens: 9}), settings)
 		summary := &metrics.Summary{Load: &metrics.Load{}}
@@ -183,6 +243,7 @@ func TestOnlyTheDefaultWarmUpOfAPartGetsAdviceOnItsQueue(t *testing.T) {
 			text += f.Text
 		}
 		expect.Says(t, settings, text, want)
+		expect.Equal(t, settings+" has the caution", text != "", want != "")
 	}
 }
 
@@ -230,7 +291,7 @@ func TestAPartWarnsOfHistoriesThatItsWarmUpDoesNotCache(t *testing.T) {
 		{name: "it has a turn in the warm-up", log: logOf(turn(50), turn(105), turn(120), other)},
 		{name: "it begins in the part", log: logOf(turn(120), other)},
 	} {
-		prepared, _ := preparePart(t, c.log, `{"arrival": {"from_s": 100, "profile": {"duration_s": 40}}}`)
+		prepared, _ := preparePart(t, c.log, `{"arrival": {"from_s": 110, "profile": {"duration_s": 40}}}`)
 
 		findings, err := prepared.ColdPartFindings()
 

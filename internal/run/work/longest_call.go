@@ -27,7 +27,7 @@ func (s Spec) Selected() trace.Trace {
 	if err != nil {
 		return s.Trace
 	}
-	selected, err := Scaled(timed, s.Arrival, s.Limits, s.Seed)
+	selected, err := s.Scaled(timed)
 	if err != nil {
 		return s.Trace
 	}
