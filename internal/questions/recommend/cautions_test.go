@@ -6,9 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
-	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -269,13 +267,13 @@ func TestOnlyCallsThatStartTogetherWithADeadlineAreAJob(t *testing.T) {
 }
 
 func TestAMissingPriceIsAskedForBesideTheGivenOnes(t *testing.T) {
-	base, err := config.LoadBase(config.Sources{Traceless: true, Set: []string{"latency.gpu=l4", "cluster.usd_per_gpu_hour=1"}})
-	expect.NoError(t, err)
-	s := &space.Scope{Constraints: space.Constraints{Base: base}, Lab: &sweep.TrialBuilder{}}
-	expect.Same(t, "of the configuration", pricesWith(s, "a10"), "l4=1,a10=PRICE")
+	question := questionArgs{trace: evenLog(t, 4, 1000), vary: []string{"engine.tensor_parallel_size=1"}}
+	question.set = []string{hardwareOf("l40s", "llama-3.1-8b"), "sla.ttft_ms=9000", "cluster.usd_per_gpu_hour=1"}
+	question.prices = map[string]float64{"h200-sxm": 3}
 
-	s.Lab.Prices = map[string]float64{"h200": 3}
-	expect.Same(t, "of the flag", pricesWith(s, "a10"), "h200=3,a10=PRICE")
+	prices := knownPrices(mustPrepareStudy(t, question).space)
+
+	expect.Equal(t, "the flag's and the configuration's", pricesWith(prices, "a10"), "h200-sxm=3,l40s=1,a10=PRICE")
 }
 
 func TestOnlyCallsThatWaitForOthersAreComparedWithFourTimesTheFleet(t *testing.T) {
