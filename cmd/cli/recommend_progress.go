@@ -53,6 +53,7 @@ func (f *recommendFlags) reportProgress(stderr io.Writer, builder *sweep.TrialBu
 		}
 		previous = best
 	}
+	f.announceDroppedLimit(builder, bar.writerAbove(stderr))
 	question.RuledOut = func(verdict *study.Recommendation) {
 		printProgress(bar.writerAbove(stderr), ruledOutLine(verdict))
 	}
@@ -88,6 +89,9 @@ func (f *recommendFlags) printSoFar(
 		tables = studypage.AnswerScreen{Verbose: f.verbose}.Tables(verdict)
 	} else if best, confirmed := s.SoFar(); best != nil {
 		tables = []page.Table{studypage.InterruptedTable(best, target, confirmed)}
+		studypage.AddFailedPart(&tables[0], s.DroppedLimit())
+	} else if dropped := s.DroppedLimit(); dropped != nil {
+		tables = []page.Table{studypage.FailedPartTable(dropped)}
 	} else {
 		return
 	}

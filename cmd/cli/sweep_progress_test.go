@@ -36,7 +36,7 @@ func TestASweepWritesItsProgressToAPipeEveryHalfMinute(t *testing.T) {
 			runner := trial.NewRunner(1, nil)
 
 			// The first trial ends after 45 s, and the sweep after 89 s.
-			stop := f.showProgress(&stderr, runner, c.totalTrials)
+			_, stop := f.showProgress(&stderr, runner, c.totalTrials)
 			time.Sleep(45 * time.Second)
 			runner.Count()
 			time.Sleep(44 * time.Second)

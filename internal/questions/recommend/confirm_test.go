@@ -56,21 +56,6 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 	}
 }
 
-// One instance serves the first half of the trace, but not the second.
-func TestALimitThatHidesBusierTrafficGetsAFinding(t *testing.T) {
-	a := overloadedQuestion(t)
-	a.set = append(a.set, "limits.requests=20")
-	a.trace = writeRequestLog(t, 40, func(i int) (int, int, int) {
-		return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2
-	})
-
-	_, got := a.mustAnswer(t)
-
-	if got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
-		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
-	}
-}
-
 // Several sequences on one instance cost as much as the fleet that failed, and hold.
 func TestARunnerUpThatHoldsBeatsALargerWinner(t *testing.T) {
 	a := overloadedQuestion(t)

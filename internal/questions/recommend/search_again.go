@@ -16,7 +16,7 @@ type rejection struct {
 
 func (*rejection) Error() string { return "the result of the search was rejected" }
 
-// searchUntilAccepted repeats a search at a given load until its error is no [*rejection]. The trials of all searches
+// searchUntilAccepted repeats a search until its error is no [*rejection]. The trials of all searches
 // stay in the runner, so none is simulated twice.
 func (s *Study) searchUntilAccepted(ctx context.Context, searchOnce func() error) error {
 	if err := s.startOver(ctx, s.trialBuilder.Runner.Calls()); err != nil {
@@ -47,8 +47,27 @@ func (s *Study) startOver(ctx context.Context, earlierCalls int) error {
 
 	s.EarlierCalls = earlierCalls
 	s.space = s.listedSpace
+	if s.Maximize != "" { // it compares the numbers of draft tokens at the load that it finds
+		return nil
+	}
 	_, err := s.chooseDrafts(ctx, s.space)
 	return err
+}
+
+// askAnew is [Study.startOver] after the listed space has changed. A default margin depends on the traffic and on the
+// GPUs, so it is chosen again.
+func (s *Study) askAnew(ctx context.Context) error {
+	if s.WantsDefaultMargin {
+		s.Margin = 0
+		s.defaultMargin = defaultMargin{}
+	}
+	s.BothSpeeds = false
+	s.space = s.listedSpace
+
+	if err := s.chooseMargin(ctx); err != nil {
+		return err
+	}
+	return s.startOver(ctx, s.trialBuilder.Runner.Calls())
 }
 
 // requireBothSpeeds rejects the winner of a search with a margin that misses the target at the predicted speed. That is

@@ -19,10 +19,10 @@ func TestTheLastAxisChangesFastest(t *testing.T) {
 	}
 
 	for index, want := range []int{2, 2, 1, 1} {
-		expect.Same(t, "a shard of four", new(TrialBuilder).Trials(g, Shard{index, 4}), want)
+		expect.Same(t, "a shard of four", new(TrialBuilder).Trials(baseOf(t, ""), g, Shard{index, 4}), want)
 	}
-	expect.Same(t, "a search", new(TrialBuilder).Trials(gridOf(t, "arrival.users=max"), AllPoints), 0)
-	expect.Same(t, "with slower passes", (&TrialBuilder{SlowerFactor: 1.2}).Trials(g, AllPoints), 12)
+	expect.Same(t, "a search", new(TrialBuilder).Trials(baseOf(t, ""), gridOf(t, "arrival.users=max"), AllPoints), 0)
+	expect.Same(t, "with slower passes", (&TrialBuilder{SlowerFactor: 1.2}).Trials(baseOf(t, ""), g, AllPoints), 12)
 }
 
 func TestAGridIsRefusedWithItsFault(t *testing.T) {

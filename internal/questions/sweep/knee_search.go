@@ -32,6 +32,7 @@ type kneeSearch struct {
 	repetitionByLoad map[float64]Repetition   // for each load that has passed and needs a longer run
 	givenTrialByLoad map[float64]*study.Trial // on the given traffic, for each load that has passed
 	knee             study.Knee
+	later            LaterResult // if it drops the limit, the search has ended early
 	dependsOn        []study.Dependence
 	fileFindings     metrics.Findings // see [kneeSearch.checkFile]; in a row, they would take away its verdict
 }
@@ -66,7 +67,7 @@ func (s *kneeSearch) holds(row *study.Row) bool {
 
 // runAll runs the search, and repeats it with slower forward passes if the builder has a SlowerFactor.
 func (s *kneeSearch) runAll(ctx context.Context) error {
-	if err := s.search(ctx); err != nil || s.builder.SlowerFactor == 0 {
+	if err := s.search(ctx); err != nil || s.later.Dropped != nil || s.builder.SlowerFactor == 0 {
 		return err
 	}
 
@@ -128,7 +129,7 @@ func (s *kneeSearch) search(ctx context.Context) error {
 	if err == nil {
 		err = s.confirmMaxLoad(ctx, searchRows, minMissedLoad)
 	}
-	if err == nil && !s.isSideSearch {
+	if err == nil && !s.isSideSearch && s.later.Dropped == nil {
 		err = s.addLoads(ctx)
 	}
 
@@ -279,7 +280,8 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 		return nil
 	}
 
-	if err := s.checkAnswer(ctx, maxLoad, s.givenTrialByLoad[passedRow.AtLoad]); err != nil {
+	err = s.checkAnswer(ctx, maxLoad, s.givenTrialByLoad[passedRow.AtLoad])
+	if err != nil || s.later.Dropped != nil {
 		return err
 	}
 
@@ -292,9 +294,9 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 	return s.runSensitivityCases(ctx, p, maxLoad, repetition)
 }
 
-// checkAnswer adds the finding of [LaterTraffic] to the last row of maxLoad, and checks the file of that row. passed is
+// checkAnswer checks maxLoad on the [LaterTraffic], and then the file of its last row, which gets any finding. passed is
 // the trial on the given traffic from which that load was confirmed.
-func (s *kneeSearch) checkAnswer(ctx context.Context, maxLoad float64, passed *study.Trial) error {
+func (s *kneeSearch) checkAnswer(ctx context.Context, maxLoad float64, passed *study.Trial) (err error) {
 	for i, row := range slices.Backward(s.rows) {
 		if row.AtLoad != maxLoad || row.Status != study.OK {
 			continue
@@ -302,12 +304,14 @@ func (s *kneeSearch) checkAnswer(ctx context.Context, maxLoad float64, passed *s
 
 		point, _ := s.pointAt(maxLoad) // the point has run, so it resolves
 		later := LaterTraffic{Point: point, Trial: passed, Axis: s.axis(), MaxLoad: maxLoad}
-		findings, err := later.Check(ctx, s.builder)
-		if err != nil {
+		later.KeepsLimit = s.grid.variesLimit(s.base)
+		s.later, err = later.Check(ctx, s.builder)
+		s.later.placeAt(s.grid.Names(), row.Labels)
+		if err != nil || s.later.Dropped != nil {
 			return err
 		}
-		if findings != nil {
-			s.rows[i].Trial = row.WithFindings(append(row.Findings(), findings...))
+		if s.later.Findings != nil {
+			s.rows[i].Trial = row.WithFindings(append(row.Findings(), s.later.Findings...))
 		}
 
 		s.fileFindings, err = s.checkFile(ctx, point, &row)

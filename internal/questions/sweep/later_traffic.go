@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -36,27 +37,43 @@ type LaterTraffic struct {
 	// less.
 	Axis    string
 	MaxLoad float64
+
+	Slowdown   float64 // the margin of the answer, as in [Traffic]
+	KeepsLimit bool    // the limit stays even in an open loop
 }
 
-// Check warns if the answer misses the target on the later traffic. It runs nothing if the trial has left none out.
-func (c LaterTraffic) Check(ctx context.Context, tb *TrialBuilder) (findings metrics.Findings, err error) {
+// LaterResult is the outcome of a [LaterTraffic] check. At most one field is set, and none if no traffic was left out.
+type LaterResult struct {
+	Holds bool
+	// Dropped is set if the answer fails in an open loop. The question must then be asked again on [WithoutLimit].
+	Dropped *study.DroppedLimit
+	// Findings warns of an answer that fails, if the limit is part of the question.
+	Findings metrics.Findings
+}
+
+// Check runs the answer on the later traffic. It runs nothing if the trial has left none out.
+func (c LaterTraffic) Check(ctx context.Context, tb *TrialBuilder) (result LaterResult, err error) {
 	const loadTolerance = 1.1
 	if !c.exists() {
-		return nil, nil
+		return result, nil
 	}
 
-	base, atLoad := c.Point.Base, ""
+	base, condition := c.Point.Base, ""
 	if c.MaxLoad > 0 {
 		lowerLoad := NewBracket(c.Axis).Times(c.MaxLoad, 1/loadTolerance)
 		load := labelOf(cmp.Or(lowerLoad, c.MaxLoad))
 		base, _ = base.With(newAssignment(c.Axis, load)) // a valid assignment
 		place := study.Place{Axes: []string{c.Axis}, Labels: []string{load}, IsGenerated: c.Point.Plan.Assumed != nil}
-		atLoad = " even " + place.Where()
+		condition = " even " + place.Where()
+	}
+
+	if c.Slowdown != 0 {
+		condition += " with the margin"
 	}
 
 	numTasks, err := c.tasksToRun()
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	base = base.Without("limits", "metrics.window_s")
 
@@ -64,12 +81,45 @@ func (c LaterTraffic) Check(ctx context.Context, tb *TrialBuilder) (findings met
 	if err == nil && miss == nil {
 		where, miss, err = c.missOnPeak(ctx, tb, base, numTasks)
 	}
-	if miss != nil {
-		findings.Add("later_traffic",
+
+	switch {
+	case miss == nil:
+		result.Holds = err == nil
+	case c.dropsLimit():
+		missText := fmt.Sprintf("on %s it fails%s: %s", where, condition, DescribeMiss(miss))
+		result.Dropped = &study.DroppedLimit{Part: c.Trial.Load.Part, AtRate: c.Trial.Load.Rate != nil, Miss: missText}
+	default:
+		result.Findings.Add("later_traffic",
 			"This answer holds only for the part of the trace that ran. On %s, the fleet fails%s: %s. Leave out the limit on the run's length, or use the busiest part of the trace.",
-			where, atLoad, DescribeMiss(miss))
+			where, condition, DescribeMiss(miss))
 	}
-	return findings, err
+	return result, err
+}
+
+// dropsLimit reports whether the limit only shortens traffic that arrives by the clock. For a batch job it is the size,
+// and for users and clients it decides which work they get.
+func (c LaterTraffic) dropsLimit() bool {
+	arrival := &c.Point.Plan.Arrival
+	isJob := frommeans.IsJob(arrival) || c.Trial.Load.IsJob()
+	isOpenLoop := work.IsOpenLoop(*arrival) && arrival.Users == nil && !isJob
+	return isOpenLoop && !c.KeepsLimit && hasLimit(c.Point.Base.Written())
+}
+
+// hasLimit reports whether a configuration sets one of [limitKeys].
+func hasLimit(cfg *config.Config) bool {
+	return cfg.Limits != workload.Limits{} || cfg.Arrival.Profile != nil || cfg.Metrics.Seconds != nil
+}
+
+// AfterLaterTrafficHeld returns the findings of an answer that holds on the later traffic. That a limit may have left out a
+// peak is then no caution.
+func AfterLaterTrafficHeld(findings metrics.Findings) (lowered metrics.Findings) {
+	lowered = slices.Clone(findings)
+	for i, f := range lowered {
+		if f.Code == "limit_counts_copies" {
+			lowered[i] = f.AtMost(metrics.Note)
+		}
+	}
+	return lowered
 }
 
 // missOnNextTraffic runs the first numTasks tasks. It returns the trial and words for its traffic if it misses.
@@ -81,7 +131,7 @@ func (c LaterTraffic) missOnNextTraffic(
 		return "", nil, err
 	}
 
-	miss, err = tb.runForMiss(ctx, point)
+	miss, err = c.runForMiss(ctx, tb, point)
 	if miss == nil {
 		return "", nil, err
 	}
@@ -112,14 +162,18 @@ func (c LaterTraffic) missOnPeak(
 	point.traceDigest += fmt.Sprintf(" peak of %d tasks from %d", peak.NumTasks, peak.FirstTask)
 	point.markInner()
 
-	miss, err = tb.runForMiss(ctx, point)
+	miss, err = c.runForMiss(ctx, tb, point)
 	where = fmt.Sprintf("the busiest later period, which begins after %s",
 		human.Counted(peak.FirstTask, human.Task(c.Trial.Load.SingleCalls)))
 	return where, miss, err
 }
 
 // runForMiss returns the point's trial if that shows a miss of the target, and otherwise nil.
-func (tb *TrialBuilder) runForMiss(ctx context.Context, p *Point) (*study.Trial, error) {
+func (c LaterTraffic) runForMiss(ctx context.Context, tb *TrialBuilder, p *Point) (*study.Trial, error) {
+	if c.Slowdown != 0 {
+		p.slowDown(c.Slowdown)
+	}
+
 	t, err := tb.Run(ctx, p, false)
 	if err != nil || t.Status != study.OK || t.Meets(&tb.Target) || t.Undecided() || t.FailsByStart(&tb.Target) {
 		return nil, err
@@ -184,9 +238,7 @@ func (c LaterTraffic) exists() bool {
 	}
 
 	if load.Repeats != nil {
-		cfg := c.Point.Base.Written()
-		hasLength := cfg.Limits != workload.Limits{} || cfg.Arrival.Profile != nil || cfg.Metrics.Seconds != nil
-		return hasLength && load.Tasks < *load.Repeats
+		return hasLimit(c.Point.Base.Written()) && load.Tasks < *load.Repeats
 	}
 
 	// Even if all tasks have started, a limit may cut off their calls, and a window may end before the last of them.

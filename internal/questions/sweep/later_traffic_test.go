@@ -30,21 +30,23 @@ func changingLog(t *testing.T, laterTokens int, hasTimes bool) string {
 func TestAnAnswerIsCheckedOnTheTrafficThatALimitLeftOut(t *testing.T) {
 	const evenRate, clients = "arrival.rate=0.5 arrival.process=constant ", "arrival.concurrency=2 "
 	for name, c := range map[string]struct {
-		set                  string
-		isUntimed, isChecked bool
+		set              string
+		isUntimed        bool
+		wantIfLaterFails string
 	}{
-		"a limit of over an hour":   {set: "limits.requests=30", isChecked: true},
-		"a duration":                {set: "arrival.profile.duration_s=2000", isChecked: true},
-		"a scaled duration":         {set: "arrival.scale=2 arrival.profile.duration_s=2000", isChecked: true},
-		"a rate with a limit":       {set: evenRate + "limits.requests=30", isChecked: true},
-		"a rate with a duration":    {set: evenRate + "arrival.profile.duration_s=60", isChecked: true},
-		"a rate with a time limit":  {set: evenRate + "limits.max_sim_time_ms=60000", isChecked: true},
-		"a rate with a window":      {set: evenRate + "metrics.window_s=60", isChecked: true},
-		"clients with a limit":      {set: clients + "limits.requests=30", isChecked: true},
-		"clients on an untimed log": {set: clients + "limits.requests=30", isUntimed: true, isChecked: true},
-		"clients with a duration":   {set: clients + "arrival.profile.duration_s=30", isChecked: true},
+		"a limit of over an hour":   {set: "limits.requests=30", wantIfLaterFails: "dropped"},
+		"a duration":                {set: "arrival.profile.duration_s=2000", wantIfLaterFails: "dropped"},
+		"a scaled duration":         {set: "arrival.scale=2 arrival.profile.duration_s=2000", wantIfLaterFails: "dropped"},
+		"a rate with a limit":       {set: evenRate + "limits.requests=30", wantIfLaterFails: "dropped"},
+		"a rate with a duration":    {set: evenRate + "arrival.profile.duration_s=60", wantIfLaterFails: "dropped"},
+		"a rate with a time limit":  {set: evenRate + "limits.max_sim_time_ms=60000", wantIfLaterFails: "dropped"},
+		"a rate with a window":      {set: evenRate + "metrics.window_s=60", wantIfLaterFails: "dropped"},
+		"clients with a limit":      {set: clients + "limits.requests=30", wantIfLaterFails: "warned"},
+		"clients on an untimed log": {set: clients + "limits.requests=30", isUntimed: true, wantIfLaterFails: "warned"},
+		"clients with a duration":   {set: clients + "arrival.profile.duration_s=30", wantIfLaterFails: "warned"},
 		"a chosen part":             {set: "arrival.from_s=200 arrival.profile.duration_s=2000"},
-		"a limit in a chosen part":  {set: "arrival.from_s=200 limits.requests=30", isChecked: true},
+		"a part from the start":     {set: "arrival.from_s=0 arrival.profile.duration_s=2000"},
+		"a limit in a chosen part":  {set: "arrival.from_s=200 limits.requests=30", wantIfLaterFails: "dropped"},
 		"a limit beyond the log":    {set: "limits.requests=200"},
 	} {
 		for laterTokens, misses := range map[int]bool{1: false, 9: true} {
@@ -53,12 +55,57 @@ func TestAnAnswerIsCheckedOnTheTrafficThatALimitLeftOut(t *testing.T) {
 			trial, err := builder.Run(t.Context(), point, false)
 			expect.NoError(t, err)
 
-			findings, err := LaterTraffic{Point: point, Trial: trial}.Check(t.Context(), builder)
+			result, err := LaterTraffic{Point: point, Trial: trial}.Check(t.Context(), builder)
 
+			want := c.wantIfLaterFails
+			if want != "" && !misses {
+				want = "holds"
+			}
 			expect.NoError(t, err)
-			expect.Equal(t, fmt.Sprint(name, ": ", laterTokens), findings.Has("later_traffic"), misses && c.isChecked)
+			expect.Equal(t, fmt.Sprint(name, ": ", laterTokens), outcomeOf(result), want)
 		}
 	}
+}
+
+// outcomeOf names the field that is set, or returns "" if nothing was checked.
+func outcomeOf(result LaterResult) string {
+	switch {
+	case result.Holds:
+		return "holds"
+	case result.Dropped != nil:
+		return "dropped"
+	case result.Findings.Has("later_traffic"):
+		return "warned"
+	}
+	return ""
+}
+
+// Later requests take 5 s, and 5.75 s on servers that are 15 % slower. The SLO allows 5.5 s.
+func TestLaterTrafficRunsWithTheMarginOfTheAnswer(t *testing.T) {
+	for slowdown, want := range map[float64]string{0: "holds", 1.15: "dropped"} {
+		builder := newLab()
+		point := resolvedBy(t, builder, changingLog(t, 5, true)+secondPerToken+"limits.requests=30")
+		trial, err := builder.Run(t.Context(), point, false)
+		expect.NoError(t, err)
+
+		result, err := LaterTraffic{Point: point, Trial: trial, Slowdown: slowdown}.Check(t.Context(), builder)
+
+		expect.NoError(t, err)
+		expect.Equal(t, slowdown, outcomeOf(result), want)
+	}
+}
+
+// Five requests end after 5 s, which meets the deadline. The whole log cannot.
+func TestABatchJobKeepsItsLimit(t *testing.T) {
+	builder := newLab()
+	point := resolvedBy(t, builder, changingLog(t, 1, true)+secondPerToken+"arrival.process=burst limits.requests=5")
+	trial, err := builder.Run(t.Context(), point, false)
+	expect.NoError(t, err)
+
+	result, err := LaterTraffic{Point: point, Trial: trial}.Check(t.Context(), builder)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "outcome", outcomeOf(result), "warned")
 }
 
 // Five clients wait 5 s each on the log's start. With two output tokens, even four wait 8 s.
@@ -121,10 +168,10 @@ func TestAnAnswerIsCheckedOnALaterPeakWhereverItLies(t *testing.T) {
 			trial, err := builder.Run(t.Context(), point, false)
 			expect.NoError(t, err)
 
-			findings, err := LaterTraffic{Point: point, Trial: trial}.Check(t.Context(), builder)
+			result, err := LaterTraffic{Point: point, Trial: trial}.Check(t.Context(), builder)
 
 			expect.NoError(t, err)
-			expect.Equal(t, fmt.Sprint(name, ": ", peakTokens), findings.Has("later_traffic"), misses)
+			expect.Equal(t, fmt.Sprint(name, ": ", peakTokens), result.Dropped != nil || result.Findings != nil, misses)
 		}
 	}
 }

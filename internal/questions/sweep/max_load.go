@@ -120,10 +120,10 @@ func liveRow(axis, label string, purpose study.Purpose) study.Row {
 	}
 }
 
-// Trials returns the number of trials of a shard, or 0 if a search decides it.
-func (tb *TrialBuilder) Trials(g Grid, s Shard) int {
+// Trials returns the number of trials of a shard, or 0 if a search or the check of a knee decides it.
+func (tb *TrialBuilder) Trials(base *config.Base, g Grid, s Shard) int {
 	switch {
-	case g.Searches():
+	case g.Searches(), g.hasKneesToCheck(base, s):
 		return 0
 	case tb.SlowerFactor > 0:
 		return 2 * s.Size(g)
@@ -144,14 +144,18 @@ func (tb *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
 		return err
 	}
 
+	tb.beginKneeSearch(base, g)
+	arrival := base.Written().Arrival
+	arrival.ImplyMode()
+	return CheckSearch(g, arrival.Mode, &tb.Target)
+}
+
+// beginKneeSearch gives the builder's trials the lengths of a search for the highest load.
+func (tb *TrialBuilder) beginKneeSearch(base *config.Base, g Grid) {
 	tb.isSweepSearch = true
 	if first, err := g.At(1).Apply(base, g.At(1).Choice(0)); err == nil { // an axis may hold the time limit
 		tb.BeginSearch(SearchLengths{Kind: LoadSearch, Asked: first})
 	}
-
-	arrival := base.Written().Arrival
-	arrival.ImplyMode()
-	return CheckSearch(g, arrival.Mode, &tb.Target)
 }
 
 // CheckSearch rejects a search that cannot end: without a bound on latencies, a closed loop passes at any size.
@@ -165,8 +169,11 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 	return nil
 }
 
-// searchKnees finds the knee for each combination of the other axes that a shard holds.
-func (tb *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+// searchKnees finds the knee for each combination of the other axes that a shard holds. It returns no sweep if the limit
+// must be dropped.
+func (tb *TrialBuilder) searchKnees(
+	ctx context.Context, base *config.Base, g Grid, shard Shard,
+) (*study.Sweep, *study.DroppedLimit, error) {
 	searches := make([]kneeSearch, shard.Size(g.At(1)))
 	err := tb.Runner.Each(ctx, len(searches), func(ctx context.Context, i int) error {
 		searches[i] = kneeSearch{
@@ -179,17 +186,25 @@ func (tb *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gr
 		return searches[i].runAll(ctx)
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	var rows, slower []study.Row
+	var later laterResults
 	for i := range searches {
 		rows = append(rows, searches[i].rows...)
 		slower = append(slower, searches[i].slowerRows...)
+		later = append(later, searches[i].later)
+	}
+	if dropped := later.firstDropped(); dropped != nil {
+		return nil, dropped, nil
 	}
 
 	sweep := summarizeSearch(g.Names(), rows, tb.Target)
 	sweep.HasStatedLength = HasStatedLength(base)
+	if later.holds() {
+		sweep.Findings = AfterLaterTrafficHeld(sweep.Findings)
+	}
 	if tb.SlowerFactor > 0 {
 		tb.addSlower(sweep, slower)
 	}
@@ -203,7 +218,7 @@ func (tb *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gr
 	} else if len(searches) == 1 {
 		sweep.CostlyFlags, err = searches[0].findCostlyFlags(ctx)
 	}
-	return sweep, err
+	return sweep, nil, err
 }
 
 // SearchLive is [RunRising] for a grid of one axis that searches.

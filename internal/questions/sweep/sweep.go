@@ -78,23 +78,29 @@ func (tb *TrialBuilder) pointAt(base *config.Base, g Grid, i int) (*Point, error
 	return Repetition{}.Point(tb, b)
 }
 
-// Sweep runs the points of a shard of a grid that was prepared.
-func (tb *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
-	if g.Searches() {
-		return tb.searchKnees(ctx, base, g, shard)
+// runListed runs the points of a grid that does not search. It returns no sweep if the limit must be dropped.
+func (tb *TrialBuilder) runListed(
+	ctx context.Context, base *config.Base, g Grid, shard Shard,
+) (*study.Sweep, *study.DroppedLimit, error) {
+	rows, err := tb.runRows(ctx, base, g, shard, false)
+	var later laterResults
+	if err == nil && g.hasKneesToCheck(base, shard) {
+		later, err = tb.checkListedKnees(ctx, base, g, rows)
+	}
+	if dropped := later.firstDropped(); err != nil || dropped != nil {
+		return nil, dropped, err
 	}
 
-	rows, err := tb.runRows(ctx, base, g, shard, false)
-	if err != nil {
-		return nil, err
-	}
 	s := Summarize(g.Names(), rows, tb.Target)
+	if later.holds() {
+		s.Findings = AfterLaterTrafficHeld(s.Findings)
+	}
 	s.VariesDrafts = slices.ContainsFunc(g, IsDraftsAxis)
 
 	if tb.SlowerFactor > 0 {
 		slower, err := tb.runRows(ctx, base, g, shard, true)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		tb.addSlower(s, slower)
 	}
@@ -103,7 +109,7 @@ func (tb *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sh
 	if shard != AllPoints {
 		s.Knees = nil
 	}
-	return s, nil
+	return s, nil, nil
 }
 
 // runRows runs the points of a grid that does not search.

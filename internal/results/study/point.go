@@ -124,6 +124,9 @@ const (
 	EventAnswer   = "answer"    // a fleet is confirmed, and is the answer unless another such event follows
 	EventLoad     = "load"      // a search for the highest load has tried a load, with or without success
 	EventRuledOut = "ruled_out" // no fleet meets the SLO on the user's GPUs, and the search goes on beyond them
+
+	// EventLimitDropped says that the earlier events are void, because the study starts again without its limit.
+	EventLimitDropped = "limit_dropped"
 )
 
 // Event is a line of --progress json.
@@ -134,6 +137,8 @@ type Event struct {
 	Knee   *Knee    `json:"knee,omitempty"`
 	Fleet  *Fleet   `json:"fleet,omitempty"`
 	Load   *float64 `json:"load,omitempty"`
+
+	DroppedLimit *DroppedLimit `json:"dropped_limit,omitempty"`
 
 	// A trial whose purpose is [Given] also has these.
 	Deployments []metrics.Deployment `json:"deployments,omitempty"`

@@ -34,6 +34,8 @@ type Sweep struct {
 	Assumed     *metrics.Assumed     `json:"assumed,omitempty"`     // the assumed traffic of the first trial, if the load varies
 	// DroppedPrices names the GPUs that have no price, because that of the user's file is for another GPU.
 	DroppedPrices string `json:"dropped_prices,omitempty"`
+	// DroppedLimit is set if the trials lack the user's limit, because a knee failed on the traffic that it left out.
+	DroppedLimit *DroppedLimit `json:"dropped_limit,omitempty"`
 	// CostlyFlags is set only by a simulated search for the highest load of one fleet.
 	CostlyFlags *CostlyFlags `json:"costly_flags,omitempty"`
 	// HasStatedLength reports that the user has set a duration, a window or a time limit for a simulated search.

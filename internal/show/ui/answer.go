@@ -143,6 +143,10 @@ func (r *setupResult) cost() (usd, size float64) {
 
 // applyEvent records a progress event of the setup's running command.
 func (r *setupResult) applyEvent(e study.Event) {
+	if e.Event == study.EventLimitDropped {
+		r.points = nil
+		r.knee = nil
+	}
 	if e.Point != nil && e.Point.Load != nil {
 		r.points = append(r.points, *e.Point)
 	}

@@ -28,6 +28,8 @@ func (p *searchProgress) applyEvent(e study.Event) g.Node {
 		p.bestFleet = e.Fleet
 	case study.EventAnswer:
 		p.confirmedFleet = e.Fleet
+	case study.EventLimitDropped:
+		p.bestFleet, p.confirmedFleet = nil, nil
 	}
 
 	trials := human.Counted(e.Trials, "simulation") + " for setup " + strings.ToUpper(p.setupLetter)

@@ -1,0 +1,64 @@
+package recommend
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// checkLaterTraffic runs the best fleet, with its margin, on the traffic that a limit has left out. It returns a
+// [*rejection] if the search must go on without that limit. sized is that fleet as the selection ran it, and maxLoad is as
+// for [Study.buildAnswer].
+func (s *Study) checkLaterTraffic(ctx context.Context, sized *search.Outcome, maxLoad *float64, answer *Answer) error {
+	if answer.Best == nil {
+		return nil
+	}
+
+	later := sweep.LaterTraffic{
+		Point:    sized.Point,
+		Trial:    sized.Trial,
+		Axis:     s.Maximize,
+		MaxLoad:  optional.Or(maxLoad, 0),
+		Slowdown: sized.Point.Slowdown,
+	}
+	result, err := later.Check(sweep.WithPurpose(ctx, study.Checking), s.trialBuilder)
+	if err != nil {
+		return err
+	}
+
+	if dropped := result.Dropped; dropped != nil {
+		dropped.Fleet = answer.Best
+		if maxLoad != nil {
+			dropped.Axes, dropped.Labels = []string{s.Maximize}, []string{strconv.FormatFloat(*maxLoad, 'f', -1, 64)}
+		}
+		return s.dropLimit(dropped)
+	}
+
+	if result.Holds {
+		answer.Findings = sweep.AfterLaterTrafficHeld(answer.Findings)
+	}
+	answer.Findings.Join(result.Findings...)
+	return nil
+}
+
+// dropLimit rejects the running search in favour of one to the end of the trace.
+func (s *Study) dropLimit(dropped *study.DroppedLimit) *rejection {
+	return &rejection{amend: func(ctx context.Context) error {
+		s.trialBuilder.AnnounceDroppedLimit(dropped)
+		s.droppedLimit = dropped
+		s.selection = nil // after an interruption, its fleet must not pass for the best so far
+
+		s.Base = sweep.WithoutLimit(s.Base)
+		if err := s.beginSearch(ctx); err != nil {
+			return err
+		}
+		return s.askAnew(ctx)
+	}}
+}
+
+// DroppedLimit returns the answer within the user's limit if that has failed on later traffic, and otherwise nil.
+func (s *Study) DroppedLimit() *study.DroppedLimit { return s.droppedLimit }

@@ -1,0 +1,77 @@
+package recommend
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// risingQuestion has 100 requests that come 4 s apart, and then 600 that come laterGapMs apart. Each keeps an instance busy
+// for 1 s. The limit ends with the first 100, for which one instance is enough.
+func risingQuestion(t *testing.T, laterGapMs int, change func(*Question)) questionArgs {
+	log := writeRequestLog(t, 700, func(i int) (ms, input, output int) {
+		return 4000*min(i, 100) + laterGapMs*max(0, i-100), 10, 1
+	})
+	question := serialQuestion(log, "sla.ttft_ms=3000", "limits.requests=100")
+	question.change = change
+	return question
+}
+
+func TestAFleetThatFailsOnLaterTrafficIsSoughtWithoutTheLimit(t *testing.T) {
+	_, answer := risingQuestion(t, 400, nil).mustAnswer(t)
+
+	expect.Equal(t, "GPUs for 2.5 busy instances", answer.Best.GPUs, 3)
+	expect.Equal(t, "GPUs for the part", answer.DroppedLimit.Fleet.GPUs, 1)
+	expect.Equal(t, "a caution", answer.Findings.Has("later_traffic"), false)
+	expect.Equal(t, "a limit in the file", strings.Contains(string(answer.Config(t.TempDir())), "limits:"), false)
+}
+
+// One instance keeps up with a request every 1.1 s, unless it is 15 % slower.
+func TestLaterTrafficMustHoldWithTheMargin(t *testing.T) {
+	for margin, wantGPUs := range map[float64]float64{0: 1, 0.15: 2} {
+		_, answer := risingQuestion(t, 1100, func(q *Question) { q.Margin = margin }).mustAnswer(t)
+
+		expect.Equal(t, margin, answer.Best.GPUs, wantGPUs)
+		expect.Equal(t, margin, answer.DroppedLimit != nil, wantGPUs > 1)
+	}
+}
+
+func TestThereIsNoAnswerIfOnlyThePartHasAFleet(t *testing.T) {
+	_, answer := risingQuestion(t, 400, func(q *Question) { q.MaxGPUs = 2 }).mustAnswer(t)
+
+	expect.Equal(t, "best fleet", answer.Best, nil)
+	expect.Equal(t, "GPUs for the part", answer.DroppedLimit.Fleet.GPUs, 1)
+}
+
+func TestAHighestLoadThatFailsOnLaterTrafficIsSoughtWithoutTheLimit(t *testing.T) {
+	limited := risingQuestion(t, 1500, func(q *Question) {
+		q.Maximize = sweep.Scale
+		q.MaxGPUs = 2
+	})
+	whole := limited
+	whole.set = limited.set[:len(limited.set)-1]
+	_, want := whole.mustAnswer(t)
+
+	_, answer := limited.mustAnswer(t)
+
+	expect.Equal(t, "highest load", *answer.MaxLoad, *want.MaxLoad)
+	expect.Same(t, "axes of the part's load", answer.DroppedLimit.Axes, []string{sweep.Scale})
+}
+
+func TestAnInterruptedSearchDoesNotOfferThePartsFleet(t *testing.T) {
+	s := mustPrepareStudy(t, risingQuestion(t, 400, nil))
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	s.trialBuilder.DropsLimit = func(*study.DroppedLimit) { interrupt() }
+
+	_, err := s.Run(ctx)
+
+	best, _ := s.SoFar()
+	expect.Equal(t, "an error", err != nil, true)
+	expect.Equal(t, "best so far", best, nil)
+	expect.Equal(t, "GPUs of the failed fleet", s.DroppedLimit().Fleet.GPUs, 1)
+}
