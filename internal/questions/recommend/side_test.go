@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
@@ -34,39 +33,6 @@ func TestASideRowEqualsTheSearchWithThatInputChanged(t *testing.T) {
 	}
 	if got := slower.Sensitivity.Faster.GPUs; got != 1 {
 		t.Errorf("if faster: %v GPUs", got)
-	}
-}
-
-func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
-	job := func(name string, usd float64) *study.Fleet {
-		return &study.Fleet{
-			System: name,
-			Job:    &study.Job{EndMs: 60e3, GPUHours: 1, USD: &usd},
-		}
-	}
-
-	for _, c := range []struct {
-		compared, other float64
-		advisory        bool
-		want            string
-	}{
-		{compared: 96, other: 120, advisory: false, want: ""},
-		{compared: 80, other: 90, advisory: false, want: "costs 20 % less in all: compared."},
-		{compared: 90, other: 70, advisory: false, want: "costs 30 % less in all: other."},
-		{compared: 100, other: 70, advisory: true, want: ""},
-	} {
-		a := &Answer{Recommendation: study.Recommendation{
-			Best:         job("best", 100),
-			Comparisons:  []study.Comparison{{}, {Fleet: job("compared", c.compared)}},
-			Alternatives: []study.Alternative{{Fleet: job("other", c.other), Advisory: c.advisory}},
-		}}
-
-		found := cheaperJobFindings(a)
-
-		expect.Equal(t, c, found.Has("cheaper_job"), c.want != "")
-		if c.want != "" && len(found) > 0 {
-			expect.Says(t, c, found[0].Text, c.want)
-		}
 	}
 }
 

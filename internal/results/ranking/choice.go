@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 const (
@@ -260,11 +259,7 @@ func (k *Ranking) isJobToFinish(s *study.Sweep, ran []*Trial) bool {
 // hasDeadline reports whether the SLO limits the time of a task, and every passing trial has ended within that time.
 // A client's clock starts only when it sends a task, so a job can pass and still outlast the limit.
 func hasDeadline(s *study.Sweep, trials []*Trial) bool {
-	sla := cmp.Or(s.Target.SLA, &metrics.SLA{})
-	limitMs := sla.MakespanMs
-	if s.Load == nil || s.Load.SingleCalls {
-		limitMs = cmp.Or(limitMs, sla.E2EMs)
-	}
+	limitMs := s.Target.JobDeadlineMs(s.Load)
 	if limitMs == nil {
 		return false
 	}

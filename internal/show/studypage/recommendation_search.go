@@ -31,11 +31,11 @@ func describeSearch(r *study.Recommendation, medium outputMedium) string {
 	case r.Best == nil:
 		return "The search made " + effort + upToLimit + medium.hint(" To try every fleet, raise --max-trials.")
 	case s.Proven:
-		return "The search covered " + configurations + ", where every cheaper fleet misses the SLO" + withThisMargin(r) + "."
+		return "The search covered " + configurations + ", where every cheaper fleet" + ofChosenType(r) + " misses the SLO" + withThisMargin(r) + "."
 	case s.Brief, c != nil && c.Replaced != nil:
-		return "No cheaper fleet was found" + withThisMargin(r) + "."
+		return "No cheaper fleet" + ofChosenType(r) + " was found" + withThisMargin(r) + "."
 	}
-	return "No cheaper fleet was found" + withThisMargin(r) + " in " + effort + "." +
+	return "No cheaper fleet" + ofChosenType(r) + " was found" + withThisMargin(r) + " in " + effort + "." +
 		medium.hint(" To try every cheaper fleet, raise --max-trials.")
 }
 
@@ -60,9 +60,9 @@ func summarizeSearch(r *study.Recommendation) string {
 	case !r.Search.Proven && r.Best.GPUs == 1 && soleGPUType(r) != "":
 		return "no fleet is cheaper than one GPU"
 	case !r.Search.Proven:
-		return "no " + cheaperFleet + " was found, but one may exist"
+		return "no " + cheaperFleet + ofChosenType(r) + " was found, but one may exist"
 	}
-	return "all " + cheaperFleet + "s that were searched miss the SLO" + withThisMargin(r)
+	return "all " + cheaperFleet + "s" + ofChosenType(r) + " that were searched miss the SLO" + withThisMargin(r)
 }
 
 // describeUnsearchedTP says that the user's axes have replaced that of the layouts, or returns "". Each of their values

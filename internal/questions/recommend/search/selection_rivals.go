@@ -118,6 +118,17 @@ func (sel *Selection) Comparisons() []study.Comparison {
 	return list
 }
 
+// CheapestOfEachGPU returns the cheapest fleet that can win on each GPU type that has one.
+func (sel *Selection) CheapestOfEachGPU() (fleets []*Outcome) {
+	for _, shapes := range space.GroupBy(sel.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }) {
+		isOnGPU := func(o *Outcome) bool { return o.Cell.GPU == shapes[0].GPU && canWin(o) }
+		if o := sel.confirmer.cheapestWith(isOnGPU); o != nil {
+			fleets = append(fleets, o)
+		}
+	}
+	return fleets
+}
+
 // CheapestMeasured returns the cheapest fleet found that can win and for which
 // [space.Shape.IsMeasured] is true, or nil.
 func (sel *Selection) CheapestMeasured() *Outcome { return sel.confirmer.cheapestWith(isMeasured) }

@@ -36,9 +36,12 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 		scope:          s,
 		space:          &Space{scope: s},
 		ctx:            ctx,
-		heldValues:     heldValues,
+		heldValues:     Labels{},
 		shapesByLabels: map[string]*Shape{},
 	}
+	maps.Copy(builder.heldValues, heldValues)
+	maps.Copy(builder.heldValues, s.heldGPUs)
+
 	var userGrid fleetGrid
 	userGrid.addAxes(s.Fixed, s.UserAxes()...)
 	for _, outer := range builder.expandGrid(userGrid.commonAxes) {

@@ -3,6 +3,7 @@ package space
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/reprise-sim/reprise/config"
@@ -42,6 +43,7 @@ type Scope struct {
 	admittedLevers   []*leverRule             // the levers that may win
 	bucketAxisValues []keys.Value             // the values that the borders add to the axis of pools
 	bordersByLabel   map[string]*study.Border // by the labels of those values
+	heldGPUs         Labels                   // see [Scope.WithGPUsOf]
 	chosenDrafts     *int                     // see [Scope.NumDrafts]
 	startUpCache     *sync.Map                // see [Scope.cachedStartUp]
 }
@@ -90,6 +92,18 @@ func (s *Scope) WithBase(b *config.Base) *Scope {
 func (s *Scope) WithMaxGPUs(gpus int) *Scope {
 	other := *s
 	other.MaxGPUs = gpus
+	return &other
+}
+
+// WithGPUsOf returns the scope in which each axis that chooses a GPU keeps only the value of a shape.
+func (s *Scope) WithGPUsOf(shape *Shape) *Scope {
+	other := *s
+	other.heldGPUs = Labels{}
+	for _, axis := range s.UserAxes() {
+		if strings.HasSuffix(axis.Name, tunable.GPU) || (sweep.Grid{axis}).Sets(s.Fixed, tunable.GPU) {
+			other.heldGPUs[axis.Name] = shape.labels[axis.Name]
+		}
+	}
 	return &other
 }
 
