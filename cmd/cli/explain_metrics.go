@@ -99,7 +99,7 @@ func (f *explainFlags) explainMetrics(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	text, err := json.Marshal(answer)
-	return cmp.Or(asRunFailure(err), f.failOn.checkJSON(text))
+	return cmp.Or(asRunFailure(err), gateError(gate.CheckLiterally(f.failOn, text)))
 }
 
 func (f *explainFlags) writeSpeedPage(cmd *cobra.Command, answer *health.Health) error {

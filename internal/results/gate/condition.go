@@ -1,6 +1,8 @@
 package gate
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -12,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // summaryMetric is a number in summary.json.
@@ -23,6 +26,7 @@ type summaryMetric struct {
 	worseDirection byte
 	// pathWithLost is the path of the same percentile with lost calls counted as infinitely slow.
 	pathWithLost string
+	isCount      bool // it counts calls, events or findings
 }
 
 // The metrics that bound the fraction of lost calls.
@@ -37,15 +41,15 @@ var metricsByName = map[string]summaryMetric{
 	"request_throughput": {path: summarykey.RequestThroughput, units: plainUnits, worseDirection: '<'},
 	"goodput":            {path: summarykey.Goodput, units: plainUnits, worseDirection: '<'},
 	"cache_hit_ratio":    {path: summarykey.CacheHitRatio, units: fractionUnits, worseDirection: '<'},
-	"preemptions":        {path: summarykey.Preemptions, units: plainUnits, worseDirection: '>'},
+	"preemptions":        {path: summarykey.Preemptions, units: plainUnits, worseDirection: '>', isCount: true},
 	"gpu_hours":          {path: summarykey.GPUHours, units: plainUnits, worseDirection: '>'},
 	"cost":               {path: summarykey.ScalingUSD, units: plainUnits, worseDirection: '>'},
 	attainmentName:       {path: summarykey.Attainment, units: fractionUnits},
-	lostName:             {path: summarykey.MeasuredLost, units: plainUnits},
-	"rejected":           {path: summarykey.AccountingRejected, units: plainUnits},
-	"failed":             {path: summarykey.AccountingFailed, units: plainUnits},
-	"unfinished":         {path: summarykey.AccountingUnfinished, units: plainUnits},
-	"findings":           {path: summarykey.NumFindings, units: plainUnits},
+	lostName:             {path: summarykey.MeasuredLost, units: plainUnits, isCount: true},
+	"rejected":           {path: summarykey.AccountingRejected, units: plainUnits, isCount: true},
+	"failed":             {path: summarykey.AccountingFailed, units: plainUnits, isCount: true},
+	"unfinished":         {path: summarykey.AccountingUnfinished, units: plainUnits, isCount: true},
+	"findings":           {path: summarykey.NumFindings, units: plainUnits, isCount: true},
 }
 
 var latencyNamePattern = lazyregexp.New(
@@ -142,12 +146,24 @@ func (c Condition) NeedsSLO() bool {
 	return c.IsVerdict() || strings.HasPrefix(c.path, "goodput") || c.path == attainmentName
 }
 
-// Check returns an error for each condition that holds for the text of a summary.json.
+// Check returns an error for each condition that holds for the text of a summary.json, or that one of its voids fails.
+func Check(conditions []Condition, summary []byte) []error {
+	var findings metrics.Findings
+	_ = json.Unmarshal([]byte(gjson.GetBytes(summary, summarykey.Findings).Raw), &findings) // a summary may have none
+	return checkWithVoids(conditions, summary, findings)
+}
+
+// CheckLiterally is like [Check], but ignores voids.
+func CheckLiterally(conditions []Condition, summary []byte) []error {
+	return checkWithVoids(conditions, summary, nil)
+}
+
+// checkWithVoids applies the conditions to a summary, and to the voids among the findings.
 //
 // A run cannot pass by dropping work. A metric without a value fails the run, and percentiles of TTFT, TPOT and E2E
 // count lost calls as infinitely slow. Other metrics that dropping work can improve fail the run as soon as a call is
 // lost or cut short, unless a condition on "lost" or "attainment" limits such calls.
-func Check(conditions []Condition, summary []byte) (failures []error) {
+func checkWithVoids(conditions []Condition, summary []byte, findings metrics.Findings) (failures []error) {
 	r := runSummary{Result: gjson.ParseBytes(summary)}
 	r.numCalls = r.Get(summarykey.MeasuredCalls).Num
 	r.numLost = r.Get(summarykey.MeasuredLost).Num
@@ -159,12 +175,18 @@ func Check(conditions []Condition, summary []byte) (failures []error) {
 	})
 
 	for _, c := range conditions {
-		if why := c.whyHolds(&r); why != "" {
-			failures = append(failures, fmt.Errorf("%v: %s", c, why))
+		why := c.whyHolds(&r)
+		if why == "" || c.isOnFigure() { // the value of a void run's figure would mislead
+			why = cmp.Or(c.whyVoid(findings), why)
+		}
+		if why != "" {
+			failures = append(failures, c.failure(why))
 		}
 	}
 	return failures
 }
+
+func (c Condition) failure(why string) error { return fmt.Errorf("%v: %s", c, why) }
 
 // runSummary is a summary with its counts of measured calls.
 type runSummary struct {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// SLO is the condition that fails a run unless the field "meets" of its summary is true.
+// SLO is the condition that fails a run unless the field "meets" of its summary is true, and it has no void.
 const SLO = "slo"
 
 // IsVerdict reports whether the condition is [SLO].
