@@ -36,3 +36,22 @@ func TestARunWithoutDerivedKeysGetsAListOfThem(t *testing.T) {
 		expect.Equal(t, name, info.Derived, c.want)
 	}
 }
+
+func TestARunKeepsTheKeysThatItTookFromAnEarlyCorrection(t *testing.T) {
+	const layout, blocks = "engine.tensor_parallel_size", "engine.num_gpu_blocks"
+	for name, c := range map[string]struct {
+		latencyModel string
+		stored, want []string
+	}{
+		"the GPU and a speed-up": {"fitted", []string{layout, "latency.gpu", "latency.speedup"}, []string{layout}},
+		"the whole server":       {"fitted", []string{blocks, layout, "latency.gpu", "latency.model_name"}, []string{blocks}},
+		"a later correction":     {"fitted", []string{blocks, layout}, []string{blocks, layout}},
+		"no correction":          {"roofline", []string{layout, "latency.model"}, []string{layout, "latency.model"}},
+	} {
+		info := rundir.Info{Config: []byte(`{"latency": {"model": "` + c.latencyModel + `"}}`), Derived: c.stored}
+
+		upgradeRun(&info)
+
+		expect.Equal(t, name, info.Derived, c.want)
+	}
+}
