@@ -66,7 +66,12 @@ func validateReferences(file string, card *Card) error {
 	}
 
 	for i := range card.References {
-		if err := card.References[i].validate(); err != nil {
+		r := &card.References[i]
+		err := r.validate()
+		if err == nil && (r.Pool == "") != (card.References[0].Pool == "") {
+			err = usererr.New("pool must be given for all reference passes or for none")
+		}
+		if err != nil {
 			return usererr.Of(err).At(fmt.Sprintf("%s: reference_passes[%d]", file, i)).
 				Remedy("Write the file again with reprise fit.")
 		}

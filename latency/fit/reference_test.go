@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -16,8 +17,8 @@ func cardWithReference(reference string) []byte {
 }
 
 var refusalByReference = map[string]string{
-	`{"pool":"prefill","prefill":[[100,20]],"decode_reqs":2,"decode_ctx_sum":50,"tokens":102,"ms":7}`: "",
-	`{"decode_reqs":2,"decode_ctx_sum":50,"tokens":8,"ms":7}`:                                         "", // with drafts
+	`{"prefill":[[100,20]],"decode_reqs":2,"decode_ctx_sum":50,"tokens":102,"ms":7}`: "",
+	`{"decode_reqs":2,"decode_ctx_sum":50,"tokens":8,"ms":7}`:                        "", // with drafts
 
 	`null`: "mine.json: reference_passes[1]: *prefill or decode_reqs",
 	`{"decode_reqs":2,"decode_ctx_sum":50,"tokens":2}`:              "mine.json: reference_passes[1]: ms must be",
@@ -40,6 +41,17 @@ func TestADamagedReferencePassIsRefusedWithItsFileAndField(t *testing.T) {
 
 		expect.Says(t, reference, err, refusal)
 	}
+}
+
+func TestAllReferencePassesHaveAPoolOrNone(t *testing.T) {
+	mixed := cardWithReference(`{"pool":"prefill","prefill":[[100,0]],"tokens":100,"ms":7}`)
+	pooled := bytes.Replace(mixed, []byte(`[{`), []byte(`[{"pool":"decode",`), 1)
+
+	_, mixedErr := ReadCard("mine.json", mixed)
+	_, pooledErr := ReadCard("mine.json", pooled)
+
+	expect.Says(t, "refusal", mixedErr, "mine.json: reference_passes[1]: pool must be given for all")
+	expect.NoError(t, pooledErr)
 }
 
 func TestReferencePassesAreRefusedWithoutTheirServer(t *testing.T) {
