@@ -1,8 +1,12 @@
 package predict
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"math"
+	"path/filepath"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
@@ -44,6 +48,7 @@ func (l *Loader) StoreReferences(card *fit.Card, references []fit.ReferencePass)
 		references[i].Ms = timesMs[i]
 	}
 	card.References = references
+	card.ModelDigest = digestOfModelFile(f.settings.ModelName)
 
 	if card.Server != nil && *servers.Cache != *card.Server {
 		card.Server.HadOtherSettings = true
@@ -58,6 +63,12 @@ func (l *Loader) followReferences(f *Fit) error {
 	if err != nil {
 		return err
 	}
+
+	// Every checkpoint has a config.json, so that name may now mean another model, which must not get the measured times.
+	if stored := f.Card.ModelDigest; stored != "" && stored != digestOfModelFile(f.settings.ModelName) {
+		return usererr.New("%s differs from the file of the measured model", f.settings.ModelName)
+	}
+
 	timer, err := l.newReferenceTimer(f, servers, f.Card.References)
 	if err != nil {
 		return err
@@ -80,6 +91,16 @@ func (l *Loader) followReferences(f *Fit) error {
 		f.Factor, f.terms = factor, t
 	}
 	return nil
+}
+
+// digestOfModelFile returns the [fit.Card].ModelDigest of a config.json or of its folder, and "" for any other name.
+func digestOfModelFile(name string) string {
+	for _, path := range []string{filepath.Join(name, "config.json"), name} {
+		if text, err := input.ReadFile(path); err == nil {
+			return fmt.Sprintf("sha256:%x", sha256.Sum256(text))
+		}
+	}
+	return ""
 }
 
 // sameTimeTolerance is the relative difference that rounding to nanoseconds can cause in a pass of 0.1 ms.

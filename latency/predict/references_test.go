@@ -143,6 +143,43 @@ func TestAMovedGPUFileIsReplacedByTheRunsFileOfThatName(t *testing.T) {
 	expectSameTime(t, "with an edited copy", totalMs(t, s, decodeReferences), fittedMs)
 }
 
+func TestAnotherGPUFileOfTheSameNameDoesNotRescaleAFit(t *testing.T) {
+	s, card := fitOnGPUFile(t, decodeReferences...)
+	writeH100(t, filepath.Join(filepath.Dir(s.Path), "mine.csv"), 1, 1)
+	card.Settings.GPU, s.GPU = "mine.csv", "mine.csv"
+	writeCard(t, s.Path, card)
+
+	t.Chdir(t.TempDir())
+	writeH100(t, "mine.csv", 2, 2)
+	f := new(Loader).FitOf(s)
+
+	expect.NoError(t, f.Unchecked)
+	expect.Equal(t, "rescaling", f.Rescaled, nil)
+}
+
+func TestAnotherModelInTheMeasuredFileDoesNotRescaleAFit(t *testing.T) {
+	config, err := os.ReadFile("../../examples/config.json")
+	expect.NoError(t, err)
+	dir := t.TempDir()
+	path := filepath.Join(dir, "config.json")
+
+	for _, name := range []string{path, dir} {
+		expect.NoError(t, os.WriteFile(path, config, 0o666))
+		s, card := fitOnGPUFile(t, decodeReferences...)
+		card.Settings.ModelName, s.ModelName = name, name
+		expect.NoError(t, new(Loader).StoreReferences(card, card.References))
+		writeCard(t, s.Path, card)
+		expect.NoError(t, new(Loader).FitOf(s).Unchecked)
+
+		deeper := bytes.Replace(config, []byte(`"num_hidden_layers": `), []byte(`"num_hidden_layers": 1`), 1)
+		expect.NoError(t, os.WriteFile(path, deeper, 0o666))
+		f := new(Loader).FitOf(s)
+
+		expect.Says(t, "why it is unchecked", f.Unchecked, "differs from the file of the measured model")
+		expect.Equal(t, "its factor", f.Factor, 1)
+	}
+}
+
 func TestALoaderUpgradesAFitOnce(t *testing.T) {
 	s, _ := fitOnGPUFile(t, decodeReferences...)
 	other := s
