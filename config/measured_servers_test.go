@@ -104,6 +104,7 @@ func TestAReportedCacheOutlivesAChangeOfItsEstimate(t *testing.T) {
 		observed := estimated.Observe("the server", c.blocks, false)
 		expect.Equal(t, name+": inferred", observed.Inferred, c.isInferred)
 		card := correctionWithReference(t, qwenOnH100(t), observed.ServerCard)
+		expect.Equal(t, name+": findings", poolWithCorrection(t, card).CorrectionFindings(), nil)
 
 		// The file is that of a version whose estimate left more memory for the cache.
 		if c.isInferred {
@@ -112,7 +113,9 @@ func TestAReportedCacheOutlivesAChangeOfItsEstimate(t *testing.T) {
 			card.Server.EstimatedBytes += 2e9
 		}
 
-		expect.Equal(t, name, poolWithCorrection(t, card).Engine.NumGPUBlocks, c.blocks)
+		pool := poolWithCorrection(t, card)
+		expect.Equal(t, name, pool.Engine.NumGPUBlocks, c.blocks)
+		expect.Equal(t, name+": is noted", pool.CorrectionFindings().Has("outdated_fit"), true)
 	}
 }
 
