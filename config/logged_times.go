@@ -61,6 +61,9 @@ func (c *Config) hasChosenFleet() bool {
 	return c.isFromSearch && c.userServers.sourceKind != keys.Server
 }
 
+// HasChosenFleet reports whether the fleet comes from a search, so that other servers have probably written the log.
+func (b *Base) HasChosenFleet() bool { return b.config.hasChosenFleet() }
+
 // isAnswerOfSearch reports whether a file is the configuration in the folder of a recommendation or a sweep, or a run that
 // has noted such an origin.
 func isAnswerOfSearch(file string) bool {

@@ -89,17 +89,22 @@ func (t *Trace) useRebuiltFile() {
 // came from, and returns the result. Any other trace, and traffic that is already checked, is returned unchanged.
 func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 	rebuiltTrace, ok := t.(*frommetrics.Trace)
-	if !ok || (rebuiltTrace.Verdict != "" && rebuiltTrace.Decoding.TokenMs == 0) {
+	if !ok {
 		return t
 	}
 
 	rebuilt := rebuiltTrace.Traffic
+	hasUncomparedSpeed := rebuilt.Decoding.TokenMs > 0 && !rebuilt.IsSpeedCompared
+	if rebuilt.Verdict != "" && !hasUncomparedSpeed {
+		return t
+	}
+
 	if rebuilt.Verdict == "" {
 		c.checkSharing(&rebuilt)
 	}
-	if rebuilt.Decoding.TokenMs > 0 {
+	if hasUncomparedSpeed {
 		rebuilt.SpeedWarning = c.speedWarning(&rebuilt)
-		rebuilt.Decoding = frommetrics.Decoding{}
+		rebuilt.IsSpeedCompared = true
 	}
 	return rebuilt.Trace(t.Report().Files[0].Path)
 }

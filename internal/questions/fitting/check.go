@@ -39,7 +39,7 @@ type Check struct {
 
 // CheckSpeed reads measurements as [PrepareCorrection] does, and simulates their loads.
 func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace) (*Check, error) {
-	prepared, err := prepareLoads(base, paths, pace, true)
+	prepared, err := prepareLoads(base, paths, measurement.Read, pace, true)
 	if err != nil {
 		return nil, err
 	}

@@ -30,14 +30,27 @@ type Correction struct {
 // instances, or the configuration must count them. A benchmark or a replay is assumed to have used one instance unless
 // the configuration says otherwise.
 func PrepareCorrection(base *config.Base, paths []string, pace measurement.Pace) (*Correction, error) {
-	return prepareLoads(base, paths, pace, false)
+	return prepareLoads(base, paths, measurement.Read, pace, false)
 }
+
+// PrepareCorrectionOfLog is [PrepareCorrection] for one log that is already open.
+func PrepareCorrectionOfLog(base *config.Base, name string, log trace.Trace) (*Correction, error) {
+	read := func(name string, opts measurement.Options) ([]*measurement.Load, error) {
+		return measurement.ReadLog(name, log, opts)
+	}
+	return prepareLoads(base, []string{name}, read, measurement.Pace{}, false)
+}
+
+// loadReader returns the loads of a measurement, as [measurement.Read] does.
+type loadReader func(path string, opts measurement.Options) ([]*measurement.Load, error)
 
 // maxSpread is the spread of lengths that lie evenly between 0 and twice their mean.
 const maxSpread = 0.58
 
 // prepareLoads does the work of [PrepareCorrection], also for [CheckSpeed]. rerun is as in [measurement.Options].
-func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, rerun bool) (*Correction, error) {
+func prepareLoads(
+	base *config.Base, paths []string, read loadReader, pace measurement.Pace, rerun bool,
+) (*Correction, error) {
 	var spread *float64
 	// With trace.input, the spread describes synthetic traffic and not the measurement.
 	if t := base.Written().Trace; t.Spread != nil && t.Input == nil {
@@ -74,7 +87,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 	}
 
 	for _, path := range paths {
-		loads, err := measurement.Read(path, opts)
+		loads, err := read(path, opts)
 		if err != nil {
 			return nil, err
 		}

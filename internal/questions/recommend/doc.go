@@ -38,6 +38,7 @@
 //
 // With a margin, the selection and the assumptions run on slower servers, and the winner is then described at the
 // predicted speed (search/settled_slowdown.go). margin.go says when a search has one by default, and when it drops that.
+// The user's log or metrics may raise it (measured_slowdown.go).
 // Any step may reject a search's result, which amends the question and searches again (search_again.go).
 //
 // If no fleet holds on the GPUs that the user has stated, [Study.FillShortfall] explores and confirms with more GPUs, and

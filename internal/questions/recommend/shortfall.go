@@ -1,7 +1,6 @@
 package recommend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -71,7 +70,7 @@ func (s *Study) findNeededFleet(ctx context.Context, answer *Answer) (err error)
 
 	larger := &Study{Question: s.Question, trialBuilder: s.trialBuilder, defaultMargin: s.defaultMargin}
 	larger.MaxGPUs = max(minSearchedGPUs, oversizeFactor*s.MaxGPUs)
-	larger.Margin = cmp.Or(s.defaultMargin.first, s.Margin)
+	larger.restoreMargin()
 	larger.listedSpace, err = s.space.Scope().WithMaxGPUs(larger.MaxGPUs).List(ctx, nil)
 	if err != nil {
 		return err
@@ -100,6 +99,7 @@ func (s *Study) findNeededFleet(ctx context.Context, answer *Answer) (err error)
 	shortfall.SearchedGPUs = larger.MaxGPUs
 	if needed != nil {
 		shortfall.NeededGPUs = new(needed.NumGPUs())
+		answer.MeasuredSlowdown = larger.defaultMargin.slowdownOfAnswer()
 		shortfall.NeededFleet = search.FleetOf(larger.space.Scope(), needed)
 		shortfall.OnlyOfClosest = study.WithoutSubjectsOf(shortfall.OnlyOfClosest, needed.FindingsUnder(&answer.Target))
 	}

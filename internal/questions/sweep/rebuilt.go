@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -20,6 +21,15 @@ import (
 // includes a digest of the content, so that a study of a later period replaces nothing that an earlier answer needs.
 func rebuiltTracePath(dir string, t trace.Trace) string {
 	return filepath.Join(dir, fmt.Sprintf("rebuilt-%.8s.jsonl", strings.TrimPrefix(rundir.Digest(t), "sha256:")))
+}
+
+// ScrapedSpeed returns the speed in the metrics from which the builder's only trace was rebuilt, or nil. A file of rebuilt
+// traffic has none.
+func (tb *TrialBuilder) ScrapedSpeed() *frommetrics.Decoding {
+	if len(tb.rebuiltTraces) != 1 || tb.rebuiltTraces[0].Decoding.TokenMs == 0 {
+		return nil
+	}
+	return &tb.rebuiltTraces[0].Decoding
 }
 
 // Keep stores the rebuilt traffic that a [TrialBuilder] has opened.

@@ -22,3 +22,34 @@ const (
 	// the SLO at this load.
 	TodaySuffices MarginObjection = "today_suffices"
 )
+
+// MaxMargin is the largest margin that a user can state.
+const MaxMargin = 1.0
+
+// MeasuredSlowdown says that the user's own measurements show servers that are slower than [DefaultMargin] allows for.
+type MeasuredSlowdown struct {
+	OfMetrics bool    `json:"of_metrics"` // false for a request log
+	TPOTRatio float64 `json:"tpot_ratio"` // the measured TPOT of today's fleet, divided by the simulated one
+	// Margin covers the factor of a fit to the measurements, in whole percent. It is nil if the fit was refused.
+	Margin *float64 `json:"margin"`
+
+	// The answer has that margin unless one of these is set. Doubt is [FitRefused], or the code of a finding of the fit.
+	Doubt     string          `json:"doubt,omitempty"`
+	Objection MarginObjection `json:"objection,omitempty"`
+
+	// Fleet is the fleet for such servers, or nil if none was found. It is sought only if [MeasuredSlowdown.NeedsFleet].
+	Fleet *Fleet `json:"fleet,omitempty"`
+	// Changes holds, by axis, the values in which Fleet differs from the best fleet.
+	Changes map[string]string `json:"changes,omitempty"`
+}
+
+// FitRefused is the [MeasuredSlowdown].Doubt of measurements to which no correction could be fitted.
+const FitRefused = "refused"
+
+// IsCovered reports whether the slowdown has become the margin.
+func (m *MeasuredSlowdown) IsCovered() bool { return m.Doubt == "" && m.Objection == "" }
+
+// NeedsFleet reports whether the answer lacks a margin that the user could state. m may be nil.
+func (m *MeasuredSlowdown) NeedsFleet() bool {
+	return m != nil && !m.IsCovered() && m.Margin != nil && *m.Margin <= MaxMargin
+}

@@ -192,7 +192,15 @@ func Read(path string, opts Options) (loads []*Load, err error) {
 	if err != nil {
 		return nil, err
 	}
+	return loadsOf(sources, opts)
+}
 
+// ReadLog is [Read] for a log that is already open.
+func ReadLog(name string, log trace.Trace, opts Options) ([]*Load, error) {
+	return loadsOf([]*Source{{Name: name, Trace: log}}, opts)
+}
+
+func loadsOf(sources []*Source, opts Options) (loads []*Load, err error) {
 	for _, s := range sources {
 		report := s.serverReport()
 		if opts.Complete != nil {

@@ -31,12 +31,12 @@ func RecommendationHeadline(r *study.Recommendation) string {
 }
 
 // headlineRemarks returns the sentences that qualify [RecommendationHeadline], or "".
-func headlineRemarks(r *study.Recommendation) string {
+func headlineRemarks(r *study.Recommendation, medium outputMedium) string {
 	margin := ""
 	if r.Margin > 0 && answersWithAutoscaler(r) {
 		margin = "Both allow for " + slowerServers(r) + "."
 	}
-	return human.Join(" ", margin, describeJobChoice(r), describeFewRequestsOfAnswer(r))
+	return human.Join(" ", margin, describeMeasuredSlowdown(r, medium), describeJobChoice(r), describeFewRequestsOfAnswer(r))
 }
 
 // describeFewRequestsOfAnswer says that the user's length has left the search too few requests, or returns "".

@@ -151,7 +151,7 @@ func todayTile(r *study.Recommendation) page.Tile {
 }
 
 func noFleetAnswer(r *study.Recommendation) page.Answer {
-	conditions := human.Join(" ", headlineRemarks(r), "The SLO is "+describeTarget(&r.Target, shownLoad(r))+".")
+	conditions := human.Join(" ", headlineRemarks(r, onPage), "The SLO is "+describeTarget(&r.Target, shownLoad(r))+".")
 	return page.Answer{
 		Headline: RecommendationHeadline(r),
 		Style:    page.Bad,
@@ -167,7 +167,7 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 		Range:    onSlowerServers(r),
 	}
 	best := r.Best
-	paragraph := headlineRemarks(r)
+	paragraph := headlineRemarks(r, onPage)
 	addSentence := func(begin, text string) {
 		if text != "" {
 			paragraph = human.Join(" ", paragraph, begin+text+".")

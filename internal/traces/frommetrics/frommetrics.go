@@ -78,10 +78,11 @@ type Traffic struct {
 	Router          string `json:"router,omitempty"`
 	IgnoresPrefixes bool   `json:"scatters,omitempty"`
 
-	// Decoding is the speed that the metrics show, until it has been compared with a prediction. SpeedWarning is set if
-	// that comparison found a difference. Both depend on the source or on the servers, so a file keeps neither.
-	Decoding     Decoding `json:"-"`
-	SpeedWarning string   `json:"-"`
+	// Decoding is the speed that the metrics show. SpeedWarning is set if its comparison with a prediction found a
+	// difference. These depend on the source or on the servers, so a file keeps none of them.
+	Decoding        Decoding `json:"-"`
+	IsSpeedCompared bool     `json:"-"`
+	SpeedWarning    string   `json:"-"`
 	// ScopeWarning is that of Decoding. It quotes labels, so a file does not keep it either.
 	ScopeWarning string `json:"-"`
 

@@ -1,0 +1,65 @@
+package studypage
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// describeMeasuredSlowdown says in sentences what the user's log or metrics have done to the margin, or returns "".
+func describeMeasuredSlowdown(r *study.Recommendation, medium outputMedium) string {
+	slowdown := r.MeasuredSlowdown
+	if slowdown == nil {
+		return ""
+	}
+
+	source := "your log"
+	condition := "today's fleet wrote that log and had no other requests"
+	if slowdown.OfMetrics {
+		source = "your metrics"
+		condition = "those are of today's fleet as you have described it"
+	}
+	if slowdown.IsCovered() {
+		return "The margin comes from " + source + ": your servers are " + formatMargin(*slowdown.Margin) +
+			" slower than predicted if " + condition + "." +
+			medium.hint(" Otherwise, use "+marginFlag(study.DefaultMargin)+".")
+	}
+
+	consequence := "the answer is too small"
+	if r.Best != nil && slowdown.NeedsFleet() && holdsIfSlower(r, sensitivityTo(slowdown)) {
+		consequence = "this fleet is still enough"
+	}
+	return fmt.Sprintf("The TPOT in %s is %.2f times that predicted for today's fleet. That was not used, because %s. If today's servers really are that slow, %s.",
+		source, slowdown.TPOTRatio, whyNotCovered(slowdown), consequence)
+}
+
+func whyNotCovered(slowdown *study.MeasuredSlowdown) string {
+	switch slowdown.Doubt {
+	case "":
+		return describeDroppedMargin(study.DroppedMargin{Margin: *slowdown.Margin, Reason: slowdown.Objection})
+	case study.FitRefused:
+		return "no correction of that fleet's speed could be fitted"
+	case "description_in_doubt":
+		return "a fit suggests that the fleet is not as you have described it"
+	case "times_in_doubt":
+		return "a fit casts doubt on the measured times"
+	}
+	return "there is too little evidence for a fit"
+}
+
+// describeIfThatSlow says which fleet is needed at a measured slowdown that the margin does not cover, or is "".
+func describeIfThatSlow(r *study.Recommendation, medium outputMedium) string {
+	slowdown := r.MeasuredSlowdown
+	if !slowdown.NeedsFleet() {
+		return ""
+	}
+	return withExcerptNote(r, describeSlowerFleet(r, sensitivityTo(slowdown))) +
+		medium.hint(" ("+marginFlag(*slowdown.Margin)+")")
+}
+
+// sensitivityTo returns the fleet of a slowdown in the form of the fleet for the model error.
+func sensitivityTo(slowdown *study.MeasuredSlowdown) *study.Sensitivity {
+	return &study.Sensitivity{Factor: 1 + *slowdown.Margin, Slower: slowdown.Fleet, SlowerChanges: slowdown.Changes}
+}
+
+func marginFlag(margin float64) string { return fmt.Sprintf("--margin %.6g%%", 100*margin) }
