@@ -41,10 +41,10 @@ func droppedPolicyKeys(plan *run.Plan) (policyKeys []string) {
 	return policyKeys
 }
 
+// metricByMeaning lacks the picker's gauges of requests in flight. They include waiting requests, unlike the metric running.
 var metricByMeaning = map[servermetric.Meaning]string{
 	servermetric.Waiting:    "waiting",
 	servermetric.Running:    "running",
-	servermetric.InFlight:   "running",
 	servermetric.KVUsage:    "kv_usage",
 	servermetric.Saturation: "saturation",
 }
@@ -88,13 +88,6 @@ func plainGaugeOf(t *fleet.Trigger) *servermetric.Metric {
 	}
 	operator, gauge := query.PlainAggregation()
 	if gauge == nil || metricByMeaning[gauge.Meaning] == "" {
-		return nil
-	}
-
-	// The picker's gauge of each server includes its waiting requests, which the metric running lacks. Its gauge of the
-	// whole pool does too, but is accepted so that the fits of earlier versions repeat.
-	isPickerGaugeOfServer := gauge.Exporter == servermetric.PickerEndpoint
-	if isPickerGaugeOfServer {
 		return nil
 	}
 

@@ -33,6 +33,10 @@ func TestAFitFollowsADeployedAutoscalerOnlyOnPlainGauges(t *testing.T) {
 			query:        "avg(vllm:num_requests_running)",
 			minInstances: 1,
 		},
+		"the picker's requests in flight include waiting ones": {
+			query:        "sum(llm_d_epp_request_running)",
+			minInstances: 1,
+		},
 		"arithmetic": {
 			query:        "sum(vllm:num_requests_running) / 2",
 			minInstances: 1,
