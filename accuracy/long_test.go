@@ -76,7 +76,7 @@ func TestPublishedSettingsCompleteARow(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		s, err := Deploy(cases[0])
+		s, err := uncalibratedSetup(cases[0])
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -197,7 +197,7 @@ func FuzzReadDescriptions(f *testing.F) {
 
 func TestOnlyNVIDIAsOwnServersHaveTheFullSlot(t *testing.T) {
 	for source, want := range map[string]float64{"trtllm-performance": 32e9, "cloudrift": 16e9} {
-		s, err := Deploy(&Case{Source: source, Hardware: "l40s", Model: "llama-3.1-8b", Engine: "trtllm", TP: 2})
+		s, err := uncalibratedSetup(&Case{Source: source, Hardware: "l40s", Model: "llama-3.1-8b", Engine: "trtllm", TP: 2})
 		if err != nil || s.GPU.Link != want {
 			t.Errorf("%s: a link of %v, %v; want %v", source, s.GPU.Link, err, want)
 		}
@@ -218,4 +218,16 @@ nvidia-nim-docs,h100,llama-3.1-8b,trtllm,agg,closed-loop,500,10,,,,ttft,mean,9,m
 	expect.NoError(t, err)
 	expect.Equal(t, "9 prompts with 5 users each", load.Groups*load.PerGroup, 45)
 	expect.Equal(t, "the inferred cache", cases[1].Cache, "fp8")
+}
+
+// uncalibratedSetup returns the uncalibrated roofline setup of a case, or an error that names the unsupported part. For a case
+// with a prefill and a decode pool, it returns the decode pool's setup.
+func uncalibratedSetup(c *Case) (roofline.Setup, error) {
+	plan, err := c.resolvePlan()
+	if err != nil {
+		return roofline.Setup{}, err
+	}
+	pool := plan.Pools[len(plan.Pools)-1]
+	pool.Latency.Calibration = "off"
+	return pool.Roofline()
 }

@@ -77,12 +77,14 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		notes := strings.Join(s.Notes(), "\n")
+		result, err := s.Run(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		notes := strings.Join(result.Findings.Wrap(math.MaxInt32), "\n")
 		if strings.Contains(notes, "is "+blocks+", but 27976 fit") != wantNote {
 			t.Errorf("%s blocks: %s", blocks, notes)
-		}
-		if err := s.Abort(); err != nil {
-			t.Error(err)
 		}
 	}
 

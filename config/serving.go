@@ -80,9 +80,6 @@ func (s *Serving) Position(in *cluster.Instance) int {
 	return slices.Index(s.server.Instances(), in)
 }
 
-// Instances returns the number of instances.
-func (s *Serving) Instances() int { return len(s.server.Instances()) }
-
 // Ranks returns the number of data-parallel ranks of each instance.
 func (s *Serving) Ranks() (ranks []int) {
 	for _, in := range s.server.Instances() {
@@ -99,9 +96,6 @@ func (s *Serving) Config() *Config { return s.config }
 
 // Findings returns the findings that are known before any call arrives.
 func (s *Serving) Findings() metrics.Findings { return s.server.Findings() }
-
-// Notes returns the derivations of settings, and the text of the findings.
-func (s *Serving) Notes() []string { return noteLines(s.config, s.Findings()) }
 
 // Finish completes the files of a run that has ended.
 func (s *Serving) Finish(end simulate.End) (*Result, error) {

@@ -204,20 +204,8 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	return err
 }
 
-// Notes returns the derivations of settings, and the text of the findings that are known before
-// the run.
-func (s *Simulation) Notes() []string { return noteLines(s.config, s.run.Findings()) }
-
 // Trace returns the trace that is simulated.
 func (s *Simulation) Trace() trace.Trace { return s.trace }
-
-func noteLines(c *Config, findings metrics.Findings) []string {
-	lines := slices.Concat(c.Rederived(), c.Derivations())
-	for _, f := range findings {
-		lines = append(lines, f.Text)
-	}
-	return lines
-}
 
 // Run runs the simulation to its end. If ctx is cancelled first, it still writes complete files, in
 // which open requests are unfinished.

@@ -168,9 +168,6 @@ func (c *Config) checkStudy() error {
 	return p.Err()
 }
 
-// Notes is [Simulation.Notes] for the configured run.
-func (s *Study) Notes() []string { return s.configuredRun.Notes() }
-
 // Run runs all sizes in parallel. If ctx is cancelled, it leaves no files.
 func (s *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	ctx, cancel := context.WithCancelCause(ctx)

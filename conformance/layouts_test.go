@@ -47,7 +47,7 @@ func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 		s := engine.Defaults()
 		d := latency.Deployment{Backend: "vllm", Rules: "vllm-0.35", TensorParallel: want.TP, DataParallel: 1}
 
-		b, err := predict.Memory(l, d, capacity.Settings{BlockSize: s.BlockSize}) // the weights need not fit
+		b, err := new(predict.Loader).Memory(l, d, capacity.Settings{BlockSize: s.BlockSize}) // the weights need not fit
 		if b.Layout == nil {
 			t.Errorf("%s: no layout: %v", want.Model, err)
 			continue

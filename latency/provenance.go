@@ -80,18 +80,3 @@ func unscaledModel(m Model) Model {
 	}
 	return m
 }
-
-// Ranged is implemented by models with known errors on held-out servers.
-type Ranged interface {
-	// Expect describes the expected range of mean TPOT and TTFT on a real server, one line each,
-	// for the given prompt length. For a prediction of 0 it gives factors.
-	Expect(prompt int64, tpotMs, ttftMs float64) []string
-}
-
-// Expect calls [Ranged.Expect], or returns nil if m is not Ranged.
-func Expect(m Model, prompt int64, tpotMs, ttftMs float64) []string {
-	if r, ok := unscaledModel(m).(Ranged); ok {
-		return r.Expect(prompt, tpotMs, ttftMs)
-	}
-	return nil
-}

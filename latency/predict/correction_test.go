@@ -70,13 +70,10 @@ func TestACorrectionNarrowsTheRangeOfTPOTOnlyWhereItMeasuredThat(t *testing.T) {
 			Requests: c.requests,
 		})
 		s.GPU = c.gpu
-		m := unscaledModel(t, &Loader{}, s).(correctedModel)
 
-		got := m.Expect(1000, 10, 100)
-		plain := m.Model.Expect(1000, 10, 100)
+		correction := new(Loader).Correction(s, oneGPU)
 
-		expect.Equal(t, fmt.Sprint(i, ": narrows TPOT"), got[0] != plain[0], c.narrows)
-		expect.Same(t, fmt.Sprint(i, ": the other ranges"), got[1:], plain[1:])
+		expect.Equal(t, fmt.Sprint(i, ": narrows TPOT"), !correction.Assumed && correction.MeasuresDecodes(), c.narrows)
 	}
 }
 

@@ -127,7 +127,8 @@ func modelDefaults(d latency.Deployment, m *arch.Model, gpu *hardware.GPU) overr
 // (DEFAULT_MAX_NUM_BATCHED_TOKENS_FOR_BATCHED_DP).
 const batchedExpertTokens = 256
 
-// Choose is [Choose] on the loaded GPU and model.
+// Choose completes the explicit settings with the defaults of the deployment's server on the GPU. Zero fields stay zero
+// if the server's defaults do not depend on the GPU.
 func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capacity.Settings) (Choice, error) {
 	choice, defaults := Choice{Settings: explicit}, findServerDefaults(d)
 	gpu, deployment, err := l.resolveHardware(s, d)

@@ -157,7 +157,7 @@ func TestExpertsExchangeByAllGatherUnlessAnotherMethodApplies(t *testing.T) {
 		s.AllToAll = c.key
 		s.TwoBatches = c.twoBatches
 
-		w, err := Deployment(s, latency.Deployment{
+		w, err := uncachedLoader.Deployment(s, latency.Deployment{
 			Backend:        c.backend,
 			TensorParallel: c.tp,
 			DataParallel:   c.dp,
@@ -259,7 +259,7 @@ func TestExpertsInTheHostAndTheirCopiesMustExist(t *testing.T) {
 	} {
 		s := onHardware("h200", "mixtral-8x7b")
 		s.AllExpertGPUs = true
-		d, err := Deployment(s, latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1})
+		d, err := uncachedLoader.Deployment(s, latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1})
 		expect.NoError(t, err)
 
 		expect.Says(t, i, placeExperts(d, &c.experts, 0), c.want)

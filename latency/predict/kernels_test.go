@@ -103,7 +103,7 @@ func TestEnginesChooseTheActivationsOfMXFP4Experts(t *testing.T) {
 		s := onHardware(c.gpu, c.model)
 		s.MoEBackend = c.moeBackend
 
-		w, err := Deployment(s, latency.Deployment{Backend: c.backend, TensorParallel: 1, DataParallel: 1})
+		w, err := uncachedLoader.Deployment(s, latency.Deployment{Backend: c.backend, TensorParallel: 1, DataParallel: 1})
 
 		if err != nil || w.Weights[arch.Experts].Name != c.want {
 			t.Errorf("%v: %v, %v", c, w, err)

@@ -65,8 +65,8 @@ func TestEachEngineHasItsAllToAll(t *testing.T) {
 			got = latency.Predicts(m)
 		}
 
-		if !strings.Contains(got, " "+c.want) || AssumesDeepEP(s, d) != c.assumed {
-			t.Errorf("%+v: %s, assumed %v", c, got, AssumesDeepEP(s, d))
+		if !strings.Contains(got, " "+c.want) || uncachedLoader.AssumesDeepEP(s, d) != c.assumed {
+			t.Errorf("%+v: %s, assumed %v", c, got, uncachedLoader.AssumesDeepEP(s, d))
 		}
 	}
 }
@@ -138,11 +138,11 @@ func TestSpeculationTakesMemoryAndSlots(t *testing.T) {
 			DataParallel:   dp,
 			Draft:          latency.Draft{Method: method, Tokens: 2},
 		}
-		c, err := Choose(s, d, capacity.Settings{})
+		c, err := uncachedLoader.Choose(s, d, capacity.Settings{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, _ := Memory(s, d, c.Settings)
+		b, _ := uncachedLoader.Memory(s, d, c.Settings)
 		return b, c.MaxSeqs
 	}
 

@@ -11,7 +11,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
-// Memory is [Memory] on the loaded GPU and model.
+// Memory returns the memory breakdown and KV block count of a rank. It uses the same latency settings as [Setup]. The
+// last argument gives the engine's limits, but the backend determines its Rule and Scheme. If the model does not fit,
+// the cause of the error is a [*capacity.Shortage].
 func (l *Loader) Memory(
 	s latency.Settings, d latency.Deployment, memory capacity.Settings,
 ) (capacity.Breakdown, error) {

@@ -88,10 +88,12 @@ func TestRangesSayWhereMeasurementsEnd(t *testing.T) {
 		{"h100", 120000, "no measurements of prompts of 120,000 tokens"},
 		{"a30", 2000, "no measurements of the GPU a30"},
 	} {
-		m, err := latency.NewFor(onHardware(c.gpu, "llama-3.1-8b"), singleRankVLLM)
+		setup, err := Setup(onHardware(c.gpu, "llama-3.1-8b"), singleRankVLLM)
+		expect.NoError(t, err)
+		model, err := roofline.New(setup)
 		expect.NoError(t, err)
 
-		lines := latency.Expect(m, c.prompt, 20, 300)
+		lines := model.Expect(c.prompt, 20, 300)
 
 		expect.Says(t, c, lines[0], c.want)
 	}

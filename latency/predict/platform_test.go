@@ -32,7 +32,7 @@ func TestDefaultsFollowPlatformAndAttentionBackend(t *testing.T) {
 		s.KVCache = c.cache
 		d := latency.Deployment{Backend: "vllm", Rules: c.rules, TensorParallel: 8, DataParallel: 1}
 
-		got, err := Choose(s, d, capacity.Settings{})
+		got, err := uncachedLoader.Choose(s, d, capacity.Settings{})
 
 		if err != nil || got.BlockSize != c.block || got.Utilization != c.share {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
@@ -57,7 +57,7 @@ func TestSGLangSizesItsGraphsByTheRunningRequestsOfARank(t *testing.T) {
 		s.AllExpertGPUs = true
 		d := latency.Deployment{Backend: "sglang", Rules: c.rules, TensorParallel: 1, DataParallel: c.ranks}
 
-		got, err := Choose(s, d, capacity.Settings{MaxSeqs: c.seqs})
+		got, err := uncachedLoader.Choose(s, d, capacity.Settings{MaxSeqs: c.seqs})
 
 		gpu, _ := GPU(s.GPU)
 		want := 1 - float64(c.rest<<20)/gpu.Memory
@@ -78,7 +78,7 @@ func TestVLLMLeavesALargerMarginUnderROCm(t *testing.T) {
 		s.ModelName = "llama-3.1-8b"
 		d := latency.Deployment{Backend: "vllm", Rules: c.rules, TensorParallel: 1, DataParallel: 1}
 
-		b, err := Memory(s, d, capacity.Settings{
+		b, err := uncachedLoader.Memory(s, d, capacity.Settings{
 			Utilization: 1,
 			BlockSize:   16,
 			MaxTokens:   256,

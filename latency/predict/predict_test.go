@@ -124,7 +124,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 
 func TestMemoryFollowsTheSettings(t *testing.T) {
 	m := capacity.Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 2048, MaxSeqs: 256}
-	b, err := Memory(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = "rtx-4090" }), singleRankVLLM, m)
+	b, err := uncachedLoader.Memory(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = "rtx-4090" }), singleRankVLLM, m)
 	if err != nil || b.Blocks < 2540 || b.Blocks > 2640 { // a real server has 2,588
 		t.Errorf("%+v, %v", b, err)
 	}
@@ -132,7 +132,7 @@ func TestMemoryFollowsTheSettings(t *testing.T) {
 		t.Error(text)
 	}
 
-	_, err = Memory(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = "llama-3.1-70b" }), singleRankVLLM, m)
+	_, err = uncachedLoader.Memory(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = "llama-3.1-70b" }), singleRankVLLM, m)
 	if short, ok := errors.AsType[*capacity.Shortage](err); !ok || short.TP < 2 {
 		t.Error(err)
 	}

@@ -81,7 +81,7 @@ func TestSparseAndSharedCachesAreReadInPart(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Equal(t, c.model+": bytes read", bytesReadByDecode(deployment, context), c.cacheBytes+c.indexBytes)
 
-		choice, _ := Choose(settings, engine, capacity.Settings{})
+		choice, _ := uncachedLoader.Choose(settings, engine, capacity.Settings{})
 		expect.Equal(t, c.model+": block size", choice.BlockSize, c.blockSize)
 	}
 }

@@ -72,7 +72,8 @@ func (s *Setup) Describe(prompt int64) calibration.Deployment {
 	return d
 }
 
-// Expect implements [latency.Ranged].
+// Expect describes the expected range of mean TPOT and TTFT on a real server, one line each, for the given prompt length.
+// For a prediction of 0 it gives factors.
 func (m *Model) Expect(prompt int64, tpotMs, ttftMs float64) []string {
 	if m.rangeScope == nil {
 		return nil

@@ -87,7 +87,7 @@ func TestTheBestTrialWinsNeitherByItsPlaceNorByItsSeed(t *testing.T) {
 	} {
 		best := viewOfRecords(&c.sweep, recordsOf(c.trials)).ranking.Chosen().Record
 
-		expect.Equal(t, c.name, recordName(c.sweep.Axes, best), c.want)
+		expect.Equal(t, c.name, placeOf(&study.Sweep{}, c.sweep.Axes, best).Name(), c.want)
 	}
 }
 
