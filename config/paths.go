@@ -135,14 +135,14 @@ func (c *Config) portableJSON(plan *run.Plan) (json.RawMessage, error) {
 	}
 
 	if c.Output.Dir == nil {
-		return json.Marshal(&stored)
+		return stored.marshalForRun(plan)
 	}
 	stored.Output.Dir = nil
 	stored.relocatePaths(*c.Output.Dir)
 	if c.savesRebuiltTrace {
 		stored.Trace.useRebuiltFile()
 	}
-	return json.Marshal(&stored)
+	return stored.marshalForRun(plan)
 }
 
 // filesToRead returns the settings that name a file or a folder to read.

@@ -138,6 +138,7 @@ type Simulation struct {
 	config      *Config
 	folder      runFolder
 	trace       trace.Trace
+	plan        *run.Plan
 	run         *run.Simulation
 	loggedTimes *measurement.Sample // nil unless the trace has measured times for this load
 }
@@ -200,6 +201,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	if err := s.sampleLog(&options); err != nil {
 		return err
 	}
+	s.plan = plan
 	s.run, err = run.NewContext(ctx, plan, s.trace, options)
 	return err
 }
@@ -211,6 +213,9 @@ func (s *Simulation) Trace() trace.Trace { return s.trace }
 // which open requests are unfinished.
 func (s *Simulation) Run(ctx context.Context) (*Result, error) {
 	r, err := s.run.Run(ctx)
+	if err == nil {
+		err = s.judgeRepeatedLog(ctx, r.Summary)
+	}
 	if err == nil {
 		s.describeLog(r.Summary)
 		if summary := r.Summary; optional.Or(summary.Meets, false) {

@@ -328,7 +328,7 @@ func (s *kneeSearch) checkFile(ctx context.Context, point *Point, answer *study.
 		return nil, nil
 	}
 
-	if point.Plan.Assumed == nil && repeats.SuitsLoad(point.Plan.Arrival) && !declinesRepeats(point.Base) {
+	if point.Plan.Assumed == nil && repeats.SuitsLoad(point.Plan.Arrival) && !point.Base.Written().DeclinesRepeats() {
 		withRepeats, err := s.builder.Point(withRepeatKey(point.Base))
 		if err != nil {
 			return nil, err

@@ -147,7 +147,7 @@ func (l SearchLengths) withClientsWarmUp(b *config.Base, t trace.Trace) *config.
 		return b
 	}
 
-	spec.Arrival.Repeat = !isLive && !declinesRepeats(b)
+	spec.Arrival.Repeat = !isLive && !cfg.DeclinesRepeats()
 	spec.Window.WarmUp = spec.ClientsWarmUp(t)
 	if spec.ClientRepeats(t) > 1 {
 		b = withRepeatKey(b)

@@ -20,7 +20,7 @@ import (
 // sets arrival.repeat to false. base must have been opened.
 func (tb *TrialBuilder) RepeatShortTrace(base *config.Base) error {
 	cfg, t := base.Written(), tb.Trace(base)
-	if declinesRepeats(base) || isAssumed(t) || !repeats.SuitsLoad(cfg.Arrival) {
+	if cfg.DeclinesRepeats() || isAssumed(t) || !repeats.SuitsLoad(cfg.Arrival) {
 		return nil
 	}
 
@@ -36,10 +36,6 @@ func repeatSettings(cfg *config.Config) repeats.Settings {
 func withRepeatKey(b *config.Base) *config.Base {
 	b, _ = b.With(newAssignment(repeats.Key, true)) // a valid assignment
 	return b
-}
-
-func declinesRepeats(b *config.Base) bool {
-	return b.Mentions(repeats.Key) && !b.Written().Arrival.Repeat
 }
 
 // holdsPrompts reports whether a trace has the text or the tokens of what people wrote.

@@ -175,6 +175,9 @@ func (tb *TrialBuilder) runRow(
 		p.markInner()
 	}
 	row.Trial, err = tb.runWith(ctx, tb.Runner.Outcome, p, false)
+	if err == nil && !slices.ContainsFunc(g.Names(), IsLoad) { // a sweep over loads says which it has not reached
+		row.Trial, err = tb.WithRepeatedLog(ctx, p, row.Trial)
+	}
 	if err == nil && row.Longer {
 		tb.repetitionsByDigest.Store(row.Digest, opts.repetition)
 	}
@@ -185,6 +188,8 @@ func (tb *TrialBuilder) runRow(
 		return row, fmt.Errorf("with %s: %w", describePoint(g.Names(), row.Labels), err)
 	case row.Verdict(&tb.Target) == slo.NoStart:
 		row.Reason = study.WouldNotStart
+	case row.Load.MissesWhenRepeated():
+		row.Reason = study.MissesWhenRepeated
 	}
 
 	if !g.Searches() && ranOutOfTrace(g.Names(), row.Trial) {

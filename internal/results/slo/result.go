@@ -32,6 +32,8 @@ const (
 	ByStart        Cause = "start"         // the servers would not start
 	ByAdapterSlots Cause = "adapter_slots" // requests waited for a LoRA slot
 	ByOverload     Cause = "overload"      // the queue grows or never drains
+
+	BySustainedTraffic Cause = "sustained_traffic" // a short log passes, but its repeats do not
 )
 
 // Clause words the cause, or returns "" if there is none.
@@ -41,6 +43,8 @@ func (c Cause) Clause(overload objective.Overload) string {
 		return "the servers would not start"
 	case ByAdapterSlots:
 		return objective.LackedAdapterSlots
+	case BySustainedTraffic:
+		return SustainedMissReason
 	case ByOverload:
 		if overload.IsAtLimit {
 			return overload.Clause()

@@ -82,7 +82,7 @@ func sloColumns(target *study.Target, records []study.Record) (columns []trialCo
 func missesOnlyByOverload(r study.Record, target *study.Target) bool {
 	result := r.Result()
 	isWithinLimits := !result.Objectives.Missed() && target.Reaches(page.OrNaN(result.Lowest))
-	return isWithinLimits && r["meets"] == "false" && r["reason"] != study.WouldNotStart
+	return isWithinLimits && r["meets"] == "false" && r["reason"] != study.WouldNotStart && !missesWhenRepeated(r)
 }
 
 // describeKneeMiss says what misses at the first load that fails, since a percentile can jump from far below its limit.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/advice"
@@ -130,7 +131,7 @@ func (co *confirmer) recordConfirmation(
 	if co.isRefuted(winner) {
 		answer.Confirmation.Replaced = FleetOf(co.scope, winner)
 		answer.Confirmation.Replaced.Meets = false
-		answer.Confirmation.Replaced.Reason = failsWhenRepeated
+		answer.Confirmation.Replaced.Reason = slo.SustainedMissReason
 	}
 	return best, nil
 }

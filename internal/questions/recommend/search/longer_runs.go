@@ -1,9 +1,8 @@
 package search
 
 import (
-	"cmp"
-
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/trial"
 )
 
 // longerRuns holds the stages of a confirmation, and what they have shown so far. Only the [confirmer] changes it.
@@ -77,14 +76,12 @@ func (s *Search) confirmationStages(winner *Outcome) (stages []*Search) {
 		return nil
 	}
 
-	// In this list, 0 means all copies.
-	for _, copies := range []int{sweep.MinCopies, sweep.MinCopies * sweep.MinCopies, 0} {
-		// An early stage with over half of the copies would save too little work.
-		if 2*copies > full.Copies || (copies > 0 && !s.usesShortcut(fewCopiesFirst)) {
+	for _, copies := range trial.StagesUpTo(full.Copies) {
+		if copies < full.Copies && !s.usesShortcut(fewCopiesFirst) {
 			continue
 		}
 		repetition := full
-		repetition.Copies = cmp.Or(copies, full.Copies)
+		repetition.Copies = copies
 		stages = append(stages, s.onTraffic(sweep.Traffic{Copies: repetition}))
 	}
 	return stages
