@@ -14,6 +14,9 @@ import (
 // A search ranks fleets by their hourly price, but the GPUs of a batch job are released at its end. A more expensive fleet
 // may finish so much sooner that it costs less in all, even though it is also paid while its servers start.
 
+// jobStartupMs is the time for which a job's servers are paid before they take requests.
+const jobStartupMs = 180_000
+
 // jobTotal returns the cost of a fleet's job, with the start-up of its servers.
 func jobTotal(f *study.Fleet) float64 { return f.Job.CostWithStartup(jobStartupMs) }
 
@@ -51,10 +54,10 @@ func (s *Study) awaitsJobChoice(winner *study.Fleet) bool {
 }
 
 // checkJobCost returns a [*rejection] if the cheapest fleet of another GPU type runs a batch job for clearly less than
-// the answer's. The search then goes on with that type alone.
-func (s *Study) checkJobCost(ctx context.Context, sel *search.Selection, answer *Answer) error {
+// the answer's. The search then goes on with that type alone. best is the outcome of the answer's fleet.
+func (s *Study) checkJobCost(ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer) error {
 	if byHour := s.jobChoice.cheapestByHour; byHour != nil && !s.jobChoice.isUndone {
-		// That search may prefer a slower layout of the same price, or find one that is cheaper only by the hour.
+		// That search may have another margin or another number of draft tokens, and so another winner.
 		if !savesClearly(answer.Best, byHour) {
 			return s.returnToAllTypes()
 		}
@@ -65,7 +68,7 @@ func (s *Study) checkJobCost(ctx context.Context, sel *search.Selection, answer 
 		return nil
 	}
 
-	shape, err := cheapestTypeForJob(ctx, sel, answer)
+	shape, err := s.cheapestTypeForJob(ctx, sel, best.Cell.GPU, answer)
 	if err != nil || shape == nil {
 		return err
 	}
@@ -74,26 +77,51 @@ func (s *Study) checkJobCost(ctx context.Context, sel *search.Selection, answer 
 }
 
 // cheapestTypeForJob compares the cheapest fleets of all GPU types at the predicted speed. It returns the shape of the one
-// with the lowest total, or nil unless that is clearly below the total of the answer.
-func cheapestTypeForJob(ctx context.Context, sel *search.Selection, answer *Answer) (shape *space.Shape, err error) {
+// with the lowest total, or nil unless that is clearly below the total of the answer. ownGPU is the answer's type.
+func (s *Study) cheapestTypeForJob(
+	ctx context.Context, sel *search.Selection, ownGPU string, answer *Answer,
+) (shape *space.Shape, err error) {
 	if err := sel.TestRivals(ctx); err != nil {
 		return nil, err
 	}
 
-	scope := sel.Space().Scope()
-	rivals, err := search.MapParallel(ctx, scope.Lab, sel.CheapestOfEachGPU(), sel.RunAsPredicted)
-	if err != nil {
-		return nil, err
-	}
-
 	cheapest := answer.Best
-	for _, rival := range rivals {
-		f := search.FleetOf(scope, rival)
-		if rival.Passed && savesClearly(f, answer.Best) && isJobToFinish(f, &answer.Target) && jobTotal(f) < jobTotal(cheapest) {
+	for _, rival := range sel.CheapestOfEachGPU() {
+		if rival.Cell.GPU == ownGPU {
+			continue
+		}
+
+		f, err := s.winnerOnTypeOf(ctx, rival)
+		if err != nil {
+			return nil, err
+		}
+		if savesClearly(f, answer.Best) && isJobToFinish(f, &answer.Target) && jobTotal(f) < jobTotal(cheapest) {
 			cheapest, shape = f, rival.Shape
 		}
 	}
 	return shape, nil
+}
+
+// winnerOnTypeOf returns the winner among the fleets of a rival's GPU type, at the predicted speed, or nil. The rival is
+// just the first fleet of its price that passed, and may have a token budget with which the job takes far longer.
+func (s *Study) winnerOnTypeOf(ctx context.Context, rival *search.Outcome) (*study.Fleet, error) {
+	sp, err := s.space.Scope().WithGPUsOf(rival.Shape).List(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	var found study.Recommendation
+	sel := search.NewSelection(sp, s.Effort)
+	winner, err := sel.Run(ctx, rival.NumGPUs(), &found)
+	if err != nil || winner == nil || found.Refuted() {
+		return nil, err
+	}
+
+	winner, err = sel.RunAsPredicted(ctx, winner)
+	if err != nil || !winner.Passed {
+		return nil, err
+	}
+	return search.FleetOf(sp.Scope(), winner), nil
 }
 
 // keepOnlyTypeOf rejects the running search in favour of one on the GPU type of a shape.
@@ -167,5 +195,3 @@ func cheaperJobFindings(answer *Answer) (findings metrics.Findings) {
 	}
 	return findings
 }
-
-const jobStartupMs = 180e3

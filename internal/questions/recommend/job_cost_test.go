@@ -71,7 +71,7 @@ func TestASearchOnOneTypeThatSavesTooLittleIsUndone(t *testing.T) {
 		s.jobChoice = jobChoice{cheapestByHour: job(100), allTypes: s.listedSpace}
 		answer := &Answer{Recommendation: study.Recommendation{Best: job(usd)}}
 
-		err := s.checkJobCost(t.Context(), nil, answer)
+		err := s.checkJobCost(t.Context(), nil, nil, answer)
 		if rejected, isRejected := err.(*rejection); isRejected {
 			expect.NoError(t, rejected.amend(t.Context()))
 		}
