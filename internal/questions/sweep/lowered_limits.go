@@ -37,11 +37,11 @@ func (tb *TrialBuilder) StateLoweredDefaults(b *config.Base) (*config.Base, []st
 // withLoweredLimits gives a configuration file the limits with which the point's servers start. A stated context would
 // shorten assumed requests, so the file also gets the context within which the point has sampled them.
 func (p *Point) withLoweredLimits(file *config.Base) *config.Base {
-	assignments := p.resolved.LoweredSettings()
-	if assignments == nil {
+	if study.RepairsOf(p.Plan.Deployments()) == nil {
 		return file
 	}
 
+	assignments := p.resolved.LoweredSettings()
 	if traffic := p.Plan.Assumed; traffic != nil {
 		assignments = append(assignments, newAssignment("trace.context", traffic.Context))
 	}
