@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
@@ -111,9 +110,7 @@ func (c *Config) assumedTraffic() *frommeans.Traffic {
 // needsUsualDuration reports whether a brief run could end before a limit, a fault or an autoscaler has had its effect.
 func (c *Config) needsUsualDuration() bool {
 	hasLimit := c.Limits.Requests != nil || c.Limits.MaxSimTimeMs != nil
-	hasAutoscaler := slices.ContainsFunc(c.pools(), func(p *pool) bool {
-		return p.Cluster.Scaling.Policy != fleet.None
-	})
+	hasAutoscaler := slices.ContainsFunc(c.pools(), (*pool).hasAutoscaler)
 	return hasLimit || hasAutoscaler || len(c.Cluster.Faults) > 0
 }
 

@@ -136,6 +136,10 @@ func (c *Config) recordDerivedKeys(beforeDerivation *Config) {
 		derived = append(derived, deploy.AsyncKey)
 	}
 
+	if slices.ContainsFunc(c.pools(), (*pool).leavesStartupOpen) { // also in a fixed fleet, which may get a policy later
+		derived = append(derived, startupKey)
+	}
+
 	for _, key := range slices.Concat(derivableKeys, keys.Diff(beforeDerivation, c)) {
 		v, ok := keys.Lookup(beforeDerivation, key)
 		unset := !ok || v.IsZero() || !c.isSet(key)

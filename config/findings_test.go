@@ -70,7 +70,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8 latency.expert_parallel_size=8", "", ""},
 		{chat, llama + "engine.num_gpu_blocks=512 engine.max_model_len=32768", "would_not_start", "32,768 tokens, but the KV cache fits a request of at most 32,704"},
 		{chat, llama + "engine.num_gpu_blocks=513 engine.max_model_len=32768", "", ""},
-		{long, llama + "engine.num_gpu_blocks=513", "would_not_start rejected unmeasured", "the maximum model length is 131,072"},
+		{long, llama + "engine.num_gpu_blocks=513", "rejected would_not_start unmeasured", "the maximum model length is 131,072"},
 		{chat, llama + "engine.num_gpu_blocks=99999", "would_not_start", "engine.num_gpu_blocks is 99999"},
 		{writeUniformTrace(t, 1, 0, 10, 2, 0), on("l4", "llama-3.1-405b") + "engine.num_gpu_blocks=9999", "would_not_start", "811.7 GB for weights"},
 		{chat, llama + "engine.backend=sglang engine.num_gpu_blocks=20000", "block_size", "20,000 tokens"},
@@ -82,7 +82,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "engine.backend=trtllm engine.dp_size=2", "unbalanced_ranks", "enable_balance"},
 		{chat, llama + "engine.backend=sglang engine.rules=aisimulate latency.pipeline_parallel_size=2", "lock_step unmeasured", "stages idle"},
 		{chat, llama + pair + "cluster.transfer.gbps=25", "unmeasured", "Few real deployments"},
-		{writeUniformTrace(t, 400, 100, 4000, 500, 0), llama + "cluster.scaling.policy=utilization cluster.scaling.metric=busy cluster.scaling.interval_ms=1000", "instant_startup", "startup_ms"},
+		{writeUniformTrace(t, 400, 100, 4000, 500, 0), llama + "cluster.scaling.policy=utilization cluster.scaling.metric=busy cluster.scaling.interval_ms=1000 cluster.scaling.startup_ms=0", "instant_startup", "startup_ms"},
 
 		{chat, llama + "engine.backend=sglang engine.max_num_batched_tokens=512", "no_effect", "engine.max_num_batched_tokens"},
 		{chat, llama + "latency.expert_parallel_size=2", "no_effect", "no experts"},

@@ -117,6 +117,7 @@ func (c *Config) portableJSON(plan *run.Plan) (json.RawMessage, error) {
 	if c.pilotsInitialSize() {
 		stored.Cluster.NumInstances = new(plan.Pools[0].Instances)
 	}
+	c.storePilotedSizes(plan, &stored)
 	for key, tokens := range c.defaultContextsByKey(plan) {
 		field, _ := keys.Lookup(&stored, key)
 		field.Set(reflect.ValueOf(&tokens))

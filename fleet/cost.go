@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -26,6 +27,11 @@ func (s Sizes) InstanceMs(count func(metrics.PoolSize) int, fromMs, toMs float64
 		ms += float64(float64(count(s[i])) * (end - max(s[i].TimeMs, fromMs)))
 	}
 	return ms
+}
+
+// At returns the size after all changes up to a time, which must not be negative.
+func (s Sizes) At(ms float64) metrics.PoolSize {
+	return s[sort.Search(len(s), func(i int) bool { return s[i].TimeMs > ms })-1]
 }
 
 // set appends a size, replacing an entry of the same time.
@@ -72,6 +78,9 @@ func NewBill(pools []PoolInfo) *Bill {
 	}
 	return b
 }
+
+// Sizes returns the history of a pool so far. The caller must not modify it.
+func (b *Bill) Sizes(pool int) Sizes { return b.pools[pool].sizes }
 
 // Keep marks a pool that has no autoscaler. Such a pool does not give back the GPUs of an instance that is lost to a
 // fault, so those GPUs are paid for until the run ends.

@@ -67,6 +67,10 @@ func (ideal *Ideal) render(width int) string {
 	if ideal.Load != nil {
 		head = append(head, human.HangingIndent("load        ", ideal.Load.String(), width)...)
 	}
+	if run := ideal.Configured; run != nil {
+		guesses := human.Join("; ", metrics.DescribeAssumedStartup(run.Deployments), metrics.DescribeAssumedSizes(run.Deployments))
+		head = append(head, human.HangingIndent("scaling     ", guesses, width)...)
+	}
 	if usd := ideal.USDPerGPUHour; usd != nil {
 		head = append(head, fmt.Sprintf("cost        $%s; the needed fleet costs $%s",
 			human.Number(*usd*ideal.HadGPUHours), human.Number(*usd*ideal.NeededGPUHours)))

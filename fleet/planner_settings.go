@@ -101,3 +101,11 @@ func checkRange[N int | float64](p *setting.Problems, field string, n *N, minVal
 		invalid.CheckRange(p, field, *n, minValue, maxValue)
 	}
 }
+
+// FirstForecastMs returns when the Planner first sizes its pools for a forecast, or 0 if it never does.
+func (s *Planner) FirstForecastMs() float64 {
+	if !s.forecasts() {
+		return 0
+	}
+	return float64(1000 * s.ThroughputAdjustmentIntervalSeconds)
+}

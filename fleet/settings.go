@@ -20,7 +20,7 @@ type Settings struct {
 	Min        int     `yaml:"min" json:"min" doc:"minimum ready and starting instances; may be 0"`
 	Max        *int    `yaml:"max" json:"max" doc:"maximum instances; null: max(64, min, initial size), with 100 for hpa; unlimited for schedule"`
 	IntervalMs float64 `yaml:"interval_ms" json:"interval_ms" doc:"time between decisions"`
-	StartupMs  float64 `yaml:"startup_ms" json:"startup_ms" doc:"time until a new instance takes requests"`
+	StartupMs  float64 `yaml:"startup_ms" json:"startup_ms" doc:"time until a new instance takes requests; if unset, 180000 for an autoscaler with a GPU and a model"`
 	CooldownMs float64 `yaml:"cooldown_ms" json:"cooldown_ms" doc:"how long a pool must be too large, without a change, before it shrinks"`
 	Hysteresis float64 `yaml:"hysteresis" json:"hysteresis" doc:"relative deviation to tolerate"`
 

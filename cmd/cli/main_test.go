@@ -36,7 +36,7 @@ var scriptCommands = map[string]func(*testscript.TestScript, bool, []string){
 
 // slowScripts are those that "make test" leaves out. The others still run the main path of each command.
 var slowScripts = []string{
-	"adapter-slots", "adapter-traffic", "advice-of-findings", "again", "asked-comparisons", "assumed", "benchmark-failures", "buckets-rules", "checkpoint-drafts", "classes",
+	"adapter-slots", "adapter-traffic", "advice-of-findings", "again", "asked-comparisons", "assumed", "assumed-startup", "benchmark-failures", "buckets-rules", "checkpoint-drafts", "classes",
 	"close-calls", "commands", "common-start", "concurrency-limit", "context_parallel", "costly-flags", "deciding", "default-context", "default-margin", "deployment", "desktop", "does-it-fit", "drafts", "engine-log", "error_places",
 	"eviction-study", "findings", "firm", "fit-experts", "fit-log", "fit-passes", "fit-requests", "fit-target",
 	"fit-terms", "flag_names", "frontier", "gateways", "given", "habits", "hidden-changes", "images", "initial-size", "lasting", "later-traffic",

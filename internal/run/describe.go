@@ -45,6 +45,9 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 		})
 
 		pool.DescribeLimits(&list[i])
+		if pool.HasAssumedStartup {
+			list[i].AssumedStartupMs = pool.Scaling.StartupMs
+		}
 		if pool.HasTerms() {
 			list[i].CorrectionTerms = pool.Correction().Terms()
 		}

@@ -60,6 +60,13 @@ func (p *Pool) splitRanks() (err error) {
 	return err
 }
 
+// configuredInstances returns how many configured instances hold a number of those into which [Pool.splitRanks] may have
+// split them.
+func (p *Pool) configuredInstances(simulated int) int {
+	ranks := max(1, p.replicasPerInstance)
+	return (simulated + ranks - 1) / ranks
+}
+
 // faultsOnReplicas repeats a fault of a configured instance for each instance into which
 // [Pool.splitRanks] has split it.
 func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo) (expanded []fleet.Fault) {

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // withInitialSize gives a configuration file the size at which a pilot has started the point's pool. A file has no
@@ -26,8 +27,14 @@ func (p *Point) withInitialSize(file *config.Base) *config.Base {
 		return file
 	}
 
+	// A run of the file repeats a pilot with instant starts, so the file must not have its result.
+	pool := &plan.Pools[0]
+	assignments := []keys.Assignment{newAssignment(tunable.Instances, pool.Instances-pool.NumAddedByPilot)}
+	if pool.HasAssumedStartup && pool.NumAddedByPilot == 0 && wouldGrowInInstantPilot(plan, played) {
+		assignments = append(assignments, newAssignment("cluster.scaling.startup_ms", pool.Scaling.StartupMs))
+	}
+
 	// A size switches a manifest's autoscaler off, so its keys are assigned again.
-	assignments := []keys.Assignment{newAssignment(tunable.PoolKey("cluster", tunable.Instances), plan.Pools[0].Instances)}
 	for _, leaf := range file.Leaves() {
 		if keys.Within(leaf.Path, "cluster.scaling") {
 			assignments = append(assignments, newAssignment(leaf.Path, string(leaf.Value)))
@@ -35,4 +42,13 @@ func (p *Point) withInitialSize(file *config.Base) *config.Base {
 	}
 	file, _ = file.With(assignments...) // valid assignments
 	return file
+}
+
+// wouldGrowInInstantPilot reports whether a file with the size of a plan's only pool would start at another size, unless
+// it states the start-up time.
+func wouldGrowInInstantPilot(sized *run.Plan, t trace.Trace) bool {
+	ofFile := new(*sized)
+	ofFile.PilotsInstantStarts = true
+	piloted, err := ofFile.WithInitialSize(context.Background(), t, run.Options{})
+	return err == nil && piloted.Pools[0].NumAddedByPilot > 0
 }

@@ -287,6 +287,10 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 	for i := range rows {
 		pools = append(pools, rows[i].Deployments()...)
 	}
+	for i := range pools {
+		sweep.AssumedStartupMs = max(sweep.AssumedStartupMs, pools[i].AssumedStartupMs)
+		sweep.InstancesAssumed = sweep.InstancesAssumed || pools[i].InstancesAssumed
+	}
 	sweep.DroppedPrices = metrics.DescribeDroppedPrices(pools)
 	sweep.Findings.Join(study.WarnOfMixedCalibrations(pools)...)
 	sweep.Findings.Join(hitRateFindings(&sweep.Rows)...)

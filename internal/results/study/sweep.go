@@ -51,6 +51,9 @@ type Sweep struct {
 	Points []Point `json:"points,omitempty"`
 	// SlowerFactor multiplies the forward pass times of the slower points. It is 0 without --model-error.
 	SlowerFactor float64 `json:"slower_factor,omitempty"`
+	// AssumedStartupMs and InstancesAssumed are as in [metrics.Deployment], for any pool of any trial.
+	AssumedStartupMs float64 `json:"assumed_startup_ms,omitempty"`
+	InstancesAssumed bool    `json:"instances_assumed,omitempty"`
 	// Lowered lists the setups that ran with lower limits than their engine's defaults.
 	Lowered []LoweredSetup `json:"lowered,omitempty"`
 	// Repairs are lowered defaults with which the servers of a command or a manifest would start. They are set if these

@@ -106,7 +106,7 @@ func (r *run) setupFacts() [][2]string {
 	}
 
 	scaling := r.describeAssumedStart()
-	if scaling != "" {
+	if metrics.DescribeAssumedSizes(r.Deployments()) != "" {
 		scaling = human.Join("; ", scaling, study.RemedyForAssumedStart(r.PlayedLoad()))
 	}
 
@@ -176,9 +176,10 @@ func (r *run) describeInstances() (size string, pools []string) {
 	return size, pools
 }
 
-// describeAssumedStart returns "" unless the pool has started at a guessed size.
+// describeAssumedStart names an assumed start-up time, and the guessed sizes at which pools have started. It may return "".
 func (r *run) describeAssumedStart() string {
-	return human.AssumedStart(study.AssumedInstances(r.Deployments()))
+	pools := r.Deployments()
+	return human.Join("; ", metrics.DescribeAssumedStartup(pools), metrics.DescribeAssumedSizes(pools))
 }
 
 // scalingPolicies names the scaling policies of the fleet and its pools.

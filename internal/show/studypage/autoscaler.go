@@ -219,8 +219,15 @@ func describeCheaperToday(r *study.Recommendation) string {
 	return "today's fleet costs less, and meets the SLO on this log too"
 }
 
-// describeAssumedStarts names the pools of an answer that start at a guessed size, or returns "".
+// describeAssumedStarts names what is guessed about the start of an answer's autoscaled pools, or returns "".
 func describeAssumedStarts(r *study.Recommendation) string {
+	// An autoscaler is tuned only with a stated start-up time, so an assumed one concerns no other pool.
+	if today := r.Baseline; today != nil {
+		if startup := metrics.DescribeAssumedStartup(today.Deployments); startup != "" {
+			return human.Join("; ", "for today's fleet, "+startup, metrics.DescribeAssumedSizes(today.Deployments))
+		}
+	}
+
 	var today, answer int
 	if r.Baseline != nil {
 		today = study.AssumedInstances(r.Baseline.Deployments)

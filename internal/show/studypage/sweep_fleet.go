@@ -52,6 +52,15 @@ func describeLoweredSetups(s *study.Sweep) (text string) {
 	return text
 }
 
+// describeAssumedScaling names the guesses about the autoscalers of a sweep, or returns "".
+func describeAssumedScaling(s *study.Sweep) string {
+	text := metrics.DescribeAssumedStartup([]metrics.Deployment{{AssumedStartupMs: s.AssumedStartupMs}})
+	if s.InstancesAssumed {
+		text = human.Join("; ", text, "the size of an autoscaled pool at the start is assumed")
+	}
+	return text
+}
+
 // fieldsSetBy returns the words in the description of a fleet with one pool that an axis determines, or nil.
 func fieldsSetBy(axis string, pool metrics.Deployment, records []study.Record) []string {
 	numGPUs := 0

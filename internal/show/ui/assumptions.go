@@ -130,6 +130,10 @@ func (r *setupResult) renderCautions(form *checkedForm) g.Node {
 			g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
 				f.label, human.Count(float64(repair.Value))))
 	})
+	if startup := metrics.DescribeAssumedStartup(r.deployments); startup != "" {
+		guesses := human.Join("; ", startup, metrics.DescribeAssumedSizes(r.deployments))
+		nodes = append(nodes, hint("For the autoscaler, "+guesses+"."))
+	}
 	if r.sweep != nil && r.sweep.NotRead != nil {
 		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(r.sweep.NotRead, ", ")+"."))
 	}
