@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -14,11 +15,8 @@ import (
 // A search ranks fleets by their hourly price, but the GPUs of a batch job are released at its end. A more expensive fleet
 // may finish so much sooner that it costs less in all, even though it is also paid while its servers start.
 
-// jobStartupMs is the time for which a job's servers are paid before they take requests.
-const jobStartupMs = 180_000
-
 // jobTotal returns the cost of a fleet's job, with the start-up of its servers.
-func jobTotal(f *study.Fleet) float64 { return f.Job.CostWithStartup(jobStartupMs) }
+func jobTotal(f *study.Fleet) float64 { return f.Job.CostWithStartup(config.AssumedStartupMs) }
 
 // savesClearly reports whether a fleet runs a job for over 5 % less than another. f may be nil.
 func savesClearly(f, other *study.Fleet) bool {
@@ -61,7 +59,7 @@ func (s *Study) checkJobCost(ctx context.Context, sel *search.Selection, best *s
 		if !savesClearly(answer.Best, byHour) {
 			return s.returnToAllTypes()
 		}
-		answer.JobChoice = &study.JobChoice{StartupMs: jobStartupMs, CheapestByHour: byHour}
+		answer.JobChoice = &study.JobChoice{StartupMs: config.AssumedStartupMs, CheapestByHour: byHour}
 		return nil
 	}
 	if answer.Best == nil || !s.awaitsJobChoice(answer.Best) {
@@ -190,7 +188,7 @@ func cheaperJobFindings(answer *Answer) (findings metrics.Findings) {
 	if cheapest != best {
 		findings.Add("cheaper_job",
 			"Another fleet ends the job after %s. If both need %s to start, it costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
-			human.Duration(cheapest.Job.EndMs), human.Duration(jobStartupMs),
+			human.Duration(cheapest.Job.EndMs), human.Duration(config.AssumedStartupMs),
 			100*(1-jobTotal(cheapest)/jobTotal(best)), cheapest.System)
 	}
 	return findings
