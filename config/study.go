@@ -58,14 +58,10 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 		return nil, c.locateErrors(err)
 	}
 
-	empty := fleet.Attainment{SLA: c.SLA, WindowMs: sizing.WindowMs}
 	study := &Study{
 		runner:   trial.NewRunner(sizing.Jobs, nil),
 		progress: o.Progress,
-		results:  fleet.Study{Attain: sizing.Attain, Actual: empty},
-	}
-	for _, n := range sizing.Instances {
-		study.results.Trials = append(study.results.Trials, fleet.Trial{Instances: n, Attainment: empty})
+		results:  fleet.Study{Attain: sizing.Attain},
 	}
 
 	// The configured run counts its SLO attainment as the trials do, but only the trials report progress.
@@ -85,6 +81,12 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	study.configuredRun, err = Prepare(ctx, c, o)
 	if err != nil {
 		return nil, err
+	}
+
+	empty := fleet.Attainment{SLA: c.SLA, WindowMs: sizing.WindowMs, StartMs: study.configuredRun.run.PartStartMs()}
+	study.results.Actual = empty
+	for _, n := range sizing.Instances {
+		study.results.Trials = append(study.results.Trials, fleet.Trial{Instances: n, Attainment: empty})
 	}
 
 	pools := study.configuredRun.run.Plan().PoolInfos()

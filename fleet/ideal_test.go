@@ -1,6 +1,11 @@
 package fleet
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+)
 
 func TestAWindowThatNoSizeMeetsIsBelowWithLessThanTheLargestSize(t *testing.T) {
 	missed := Attainment{WindowMs: 1000, windows: []countsByClass{{"": {requests: 10, good: 1}}}}
@@ -36,4 +41,29 @@ func TestTheBacklogOfTheConfiguredFleetDoesNotLengthenTheIdealOne(t *testing.T) 
 			t.Errorf("configured run of %v ms: %v GPU-hours needed, want 7", configuredMs, got)
 		}
 	}
+}
+
+func TestAWarmUpBeforeTheFirstWindowIsNeitherJudgedNorPaid(t *testing.T) {
+	const warmUpMs = hourMs / 4
+	run := Attainment{SLA: &metrics.SLA{TTFTMs: new(100.0)}, WindowMs: hourMs, StartMs: warmUpMs}
+	run.Row(&metrics.Row{Status: metrics.Rejected, ArrivalMs: warmUpMs - 1})
+	run.Task(warmUpMs-1, false)
+	for _, atMs := range []float64{warmUpMs, warmUpMs + hourMs - 1} {
+		run.Row(&metrics.Row{Status: metrics.Completed, ArrivalMs: atMs, FirstMs: atMs, LastMs: atMs, EndMs: atMs, OutputTokens: 1})
+	}
+	study := Study{
+		Pool:   PoolInfo{GPUs: 1},
+		Attain: 0.99,
+		Trials: []Trial{{Instances: 1, Attainment: run}},
+		Actual: run,
+		Sizes:  Sizes{{Ready: 9}, {TimeMs: warmUpMs, Ready: 2}},
+		EndMs:  warmUpMs + hourMs,
+	}
+
+	ideal := study.Ideal()
+
+	expect.Equal(t, "windows", len(ideal.Windows), 1)
+	expect.Equal(t, "attainment", *ideal.Within, 1)
+	expect.Equal(t, "needed GPU-hours", ideal.NeededGPUHours, 1)
+	expect.Equal(t, "GPU-hours", ideal.HadGPUHours, 2)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -79,7 +80,8 @@ func trackPeriods(plan *run.Plan, options *run.Options) *periodTracker {
 // with 100 calls ends the run if 6 of them miss a target of 95 %. A window with fewer than [MinWindowCalls] never does.
 // A run with a warm-up is not stopped, because not all of its requests count.
 func abortAtMissedWindow(spec *Spec, options *run.Options, abort func()) {
-	measuresAll := spec.Plan.Window == metrics.Window{} && spec.Plan.Arrival.Profile == nil
+	arrival := &spec.Plan.Arrival
+	measuresAll := spec.Plan.Window == metrics.Window{} && arrival.Profile == nil && work.SkippedMs(*arrival) == 0
 	if !spec.Abort || spec.Target.WindowMs == nil || !measuresAll {
 		return
 	}

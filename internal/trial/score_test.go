@@ -186,3 +186,24 @@ func TestWithoutAnSLOOnlyALongAnswerIsCutOffInTime(t *testing.T) {
 		expect.Equal(t, name, got.CutOff, c.want)
 	}
 }
+
+func TestTheWindowsOfATargetBeginWithThePartOfALog(t *testing.T) {
+	scorer := NewScorer(&metrics.SLA{TTFTMs: new(100.0)}, &study.Target{WindowMs: new(1000.0)})
+	scorer.startWindowsAt(500)
+
+	// One window of 200 requests, of which the first 50 are late. A window from 0 would hold only the first 100.
+	for i := range 200 {
+		arrivalMs := 500 + float64(5*i)
+		endMs := arrivalMs
+		if i < 50 {
+			endMs += 101
+		}
+		scorer.Add(&metrics.Row{
+			Status: metrics.Completed, ArrivalMs: arrivalMs, FirstMs: endMs, LastMs: endMs, EndMs: endMs, OutputTokens: 1,
+		})
+	}
+	got, err := scorer.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 200, Good: 150}})
+
+	expect.NoError(t, err)
+	expect.Equal(t, "the worst window", got.WorstWindow, &study.Window{StartMs: 500, LengthMs: 1000, Attainment: 0.75})
+}

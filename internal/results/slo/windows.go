@@ -9,18 +9,21 @@ import (
 // Windows sums the costs of objectives in each window of a run. A request belongs to the window of its arrival, and
 // a gap to the window in which it ends.
 type Windows struct {
+	// StartMs is the start of the first window, to which earlier times belong too.
+	StartMs float64
+
 	sla            *metrics.SLA
 	lengthMs       float64
 	talliesByIndex map[int]*objective.Tally
 }
 
-// NewWindows returns empty windows, the first of which starts at 0.
+// NewWindows returns empty windows.
 func NewWindows(sla *metrics.SLA, lengthMs float64) *Windows {
 	return &Windows{sla: sla, lengthMs: lengthMs, talliesByIndex: map[int]*objective.Tally{}}
 }
 
 // Index returns the number of the window that holds a time.
-func (w *Windows) Index(atMs float64) int { return int(atMs / w.lengthMs) }
+func (w *Windows) Index(atMs float64) int { return int(max(0, atMs-w.StartMs) / w.lengthMs) }
 
 // At returns the tally of the window that holds a time.
 func (w *Windows) At(atMs float64) *objective.Tally {
