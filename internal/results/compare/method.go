@@ -3,9 +3,11 @@ package compare
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -55,7 +57,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 	}
 
 	c.noteKernelChanges()
-	if c.changesWindow() || c.someRunsLackWarmUp() {
+	if c.changesWindow() || c.someRunsLackWarmUp() || c.someRunsMeasureCommonStart() {
 		c.NoVerdict, c.intervalAdvice = "the sides have different warm-ups or windows", ""
 	}
 	if c.Method == Stretches && c.NoVerdict == "" {
@@ -66,8 +68,16 @@ func (c *comparison) chooseMethod(obstacle string) {
 // changesWindow reports whether the sides are measured differently. The default warm-up of clients grows with their
 // number, but leaves out the same burst.
 func (c *comparison) changesWindow() bool {
-	lacksClientsWarmUp := func(r *comparedRun) bool { return !r.Summary.Get(summarykey.LoadWarmUpPerClient).Exists() }
-	return c.changesSection("metrics.") && slices.ContainsFunc(c.allRuns, lacksClientsWarmUp)
+	return c.changesSection("metrics.") && len(lists.Filter(c.allRuns, (*comparedRun).hasClientsWarmUp)) < len(c.allRuns)
+}
+
+func (r *comparedRun) hasClientsWarmUp() bool { return r.Figure(summarykey.LoadWarmUpPerClient) > 0 }
+
+// someRunsMeasureCommonStart reports whether some runs have the default warm-up of clients, and others no warm-up at all.
+// That default depends on the SLO and the load, whose change then hides it among the changed settings.
+func (c *comparison) someRunsMeasureCommonStart() bool {
+	lacksWarmUp := func(r *comparedRun) bool { return math.IsNaN(r.Figure(summarykey.LoadWarmUpS)) }
+	return slices.ContainsFunc(c.allRuns, (*comparedRun).hasClientsWarmUp) && slices.ContainsFunc(c.allRuns, lacksWarmUp)
 }
 
 // someRunsLackWarmUp reports whether only some runs have a warm-up, as when a limit has ended the faster ones in it.

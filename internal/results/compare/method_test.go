@@ -466,3 +466,21 @@ func TestOnlySimulationsOfTwoVersionsMixVersions(t *testing.T) {
 		expect.Equal(t, name, sides.mixesVersions(), c.want)
 	}
 }
+
+func TestARunThatMeasuredTheCommonStartHasAnotherWarmUp(t *testing.T) {
+	const byDefault = `"load":{"warm_up_per_client":2,"warm_up_s":18}`
+	for name, c := range map[string]struct {
+		otherLoad   string
+		wantDiffers bool
+	}{
+		"no warm-up":          {otherLoad: `"load":{"warm_up_s":null}`, wantDiffers: true},
+		"the same one stated": {otherLoad: `"load":{"warm_up_s":18}`},
+		"that of more slots":  {otherLoad: `"load":{"warm_up_per_client":2,"warm_up_s":30}`},
+	} {
+		sides := readSides(t, runWithArrivals(t, byDefault, 0, 1), runWithArrivals(t, c.otherLoad, 0, 1))
+
+		sides.chooseMethod("")
+
+		expect.Equal(t, name, sides.NoVerdict == "the sides have different warm-ups or windows", c.wantDiffers)
+	}
+}

@@ -98,3 +98,13 @@ func TestAKeyThatAnotherVersionLacksIsNoChange(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAReplayHasThePartThatItWasAskedFor(t *testing.T) {
+	const asked = `{"arrival":{"from_s":1800,"profile":{"duration_s":1200}}}`
+	const sent = `{"arrival":{"from_s":1500,"profile":{"duration_s":1500}}}`
+	const summary = `"load":{"part":{"from_s":1800,"to_s":3000,"warm_up_s":300}}`
+	simulation := runFromRows(t, `"config":`+asked, summary)
+	replay := runFromRows(t, `"config":`+sent+`,"live":{"workload":`+asked+`}`, summary)
+
+	expect.Equal(t, "settings", Settings(replay), Settings(simulation))
+}

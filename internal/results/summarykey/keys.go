@@ -33,6 +33,7 @@ const (
 	LoadScenario         = "load.scenario"
 	LoadWarmUpS          = "load.warm_up_s"
 	LoadWarmUpPerClient  = "load.warm_up_per_client"
+	LoadPartWarmUpS      = "load.part.warm_up_s"
 	LoadTaskS            = "load.task_s"
 	Saturated            = "saturated.state"
 	Tasks                = "tasks"
