@@ -86,7 +86,7 @@ func TestAServerHasNoPilot(t *testing.T) {
 
 	expect.NoError(t, err)
 	defer serving.Abort()
-	expect.Equal(t, "instances", serving.Instances(), 1)
+	expect.Equal(t, "instances", len(serving.Ranks()), 1)
 }
 
 func TestAStoredRunDerivesItsStartupAndItsSizeAgain(t *testing.T) {
