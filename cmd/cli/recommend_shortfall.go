@@ -27,8 +27,8 @@ func (f *recommendFlags) answerShortfall(
 	ctx context.Context, cmd *cobra.Command, s *recommend.Study, answer *recommend.Answer, bar *progressBar,
 ) error {
 	err := s.FillShortfall(ctx, answer)
-	if gpus := answer.Shortfall.NeededGPUs; gpus != nil {
-		answer.Shortfall.NeededFlags = flagsToAllowGPUs(cmd, f.question.GPUs, f.gpuCount, *gpus)
+	if shortfall := answer.Shortfall; shortfall != nil && shortfall.NeededGPUs != nil {
+		shortfall.NeededFlags = flagsToAllowGPUs(cmd, f.question.GPUs, f.gpuCount, *shortfall.NeededGPUs)
 	}
 	if err == nil {
 		return nil

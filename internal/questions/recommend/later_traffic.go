@@ -18,24 +18,12 @@ func (s *Study) checkLaterTraffic(ctx context.Context, sized *search.Outcome, ma
 		return nil
 	}
 
-	later := sweep.LaterTraffic{
-		Point:    sized.Point,
-		Trial:    sized.Trial,
-		Axis:     s.Maximize,
-		MaxLoad:  optional.Or(maxLoad, 0),
-		Slowdown: sized.Point.Slowdown,
-	}
-	result, err := later.Check(sweep.WithPurpose(ctx, study.Checking), s.trialBuilder)
+	result, err := s.runLaterTraffic(sweep.WithPurpose(ctx, study.Checking), sized, answer.Best, maxLoad)
 	if err != nil {
 		return err
 	}
-
-	if dropped := result.Dropped; dropped != nil {
-		dropped.Fleet = answer.Best
-		if maxLoad != nil {
-			dropped.Axes, dropped.Labels = []string{s.Maximize}, []string{strconv.FormatFloat(*maxLoad, 'f', -1, 64)}
-		}
-		return s.dropLimit(dropped)
+	if result.Dropped != nil {
+		return s.dropLimit(result.Dropped)
 	}
 
 	if result.Holds {
@@ -45,12 +33,37 @@ func (s *Study) checkLaterTraffic(ctx context.Context, sized *search.Outcome, ma
 	return nil
 }
 
+// runLaterTraffic checks a fleet that a search has found. sized is its run during that search.
+func (s *Study) runLaterTraffic(
+	ctx context.Context, sized *search.Outcome, fleet *study.Fleet, maxLoad *float64,
+) (sweep.LaterResult, error) {
+	later := sweep.LaterTraffic{
+		Point:    sized.Point,
+		Trial:    sized.Trial,
+		Axis:     s.Maximize,
+		MaxLoad:  optional.Or(maxLoad, 0),
+		Slowdown: sized.Point.Slowdown,
+	}
+	result, err := later.Check(ctx, s.trialBuilder)
+
+	if dropped := result.Dropped; dropped != nil {
+		dropped.Fleet = fleet
+		if maxLoad != nil {
+			dropped.Axes, dropped.Labels = []string{s.Maximize}, []string{strconv.FormatFloat(*maxLoad, 'f', -1, 64)}
+		}
+	}
+	return result, err
+}
+
 // dropLimit rejects the running search in favour of one to the end of the trace.
 func (s *Study) dropLimit(dropped *study.DroppedLimit) *rejection {
 	return &rejection{amend: func(ctx context.Context) error {
 		s.trialBuilder.AnnounceDroppedLimit(dropped)
 		s.droppedLimit = dropped
-		s.selection = nil // after an interruption, its fleet must not pass for the best so far
+
+		// After an interruption, the part's fleet or verdict must not pass for the result so far.
+		s.selection = nil
+		s.verdict = nil
 
 		s.Base = sweep.WithoutLimit(s.Base)
 		if err := s.beginSearch(ctx); err != nil {

@@ -75,3 +75,32 @@ func TestAnInterruptedSearchDoesNotOfferThePartsFleet(t *testing.T) {
 	expect.Equal(t, "best so far", best, nil)
 	expect.Equal(t, "GPUs of the failed fleet", s.DroppedLimit().Fleet.GPUs, 1)
 }
+
+// The limit ends with 100 requests that keep 1.7 instances busy, so the user's single GPU is too few for them already.
+func TestAShortfallMustHoldOnLaterTraffic(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		laterGapMs int
+		neededGPUs int
+		dropsLimit bool
+	}{
+		{name: "the same traffic", laterGapMs: 600, neededGPUs: 2},
+		{name: "too much for the needed fleet", laterGapMs: 280, neededGPUs: 4, dropsLimit: true},
+		{name: "too much only for the served load", laterGapMs: 502, neededGPUs: 2, dropsLimit: true},
+	} {
+		log := writeRequestLog(t, 700, func(i int) (ms, input, output int) {
+			return 600*min(i, 100) + c.laterGapMs*max(0, i-100), 10, 1
+		})
+		question := serialQuestion(log, "sla.ttft_ms=3000", "limits.requests=100")
+		question.change = func(q *Question) { q.MaxGPUs, q.UserMaxGPUs = 1, 1 }
+		s, answer := question.mustAnswer(t)
+
+		expect.NoError(t, s.FillShortfall(t.Context(), answer))
+
+		// One instance serves a request a second.
+		capacity := float64(c.laterGapMs) / 1000
+		expect.Equal(t, c.name+": needed GPUs", *answer.Shortfall.NeededGPUs, c.neededGPUs)
+		expect.Equal(t, c.name+": the limit is dropped", answer.DroppedLimit != nil, c.dropsLimit)
+		expect.Equal(t, c.name+": the served load fits", *answer.Shortfall.ServedLoad <= 1.1*capacity, true)
+	}
+}

@@ -49,11 +49,40 @@ func (s *Study) Verdict() *study.Recommendation { return s.verdict }
 
 // FillShortfall runs the two searches for answer.Shortfall, which [Study.Run] leaves empty. It must not be nil. After an
 // error the answer still stands, with what was found until then. The study runs nothing afterwards.
+//
+// If the result of either search fails on the traffic that a limit has left out, the answer is replaced by that of the
+// question without the limit, which may have no shortfall.
 func (s *Study) FillShortfall(ctx context.Context, answer *Answer) error {
+	err := s.searchShortfall(ctx, answer)
+	rejected, isRejected := errors.AsType[*rejection](err)
+	if !isRejected {
+		return err
+	}
+
+	if err := rejected.amend(ctx); err != nil {
+		return err
+	}
+	withoutLimit, err := s.Run(ctx)
+	if err != nil {
+		return err
+	}
+
+	*answer = *withoutLimit
+	if answer.Shortfall == nil {
+		return nil
+	}
+	return s.searchShortfall(ctx, answer)
+}
+
+// searchShortfall returns a [*rejection] if the study must drop its limit.
+func (s *Study) searchShortfall(ctx context.Context, answer *Answer) error {
 	ctx = sweep.WithPurpose(ctx, study.Checking)
 	neededErr := s.findNeededFleet(ctx, answer)
 	if ctx.Err() != nil {
 		return ctx.Err()
+	}
+	if _, isRejected := errors.AsType[*rejection](neededErr); isRejected {
+		return neededErr
 	}
 
 	if answer.Findings.Has("target_out_of_reach") { // a lower load cannot help if idle servers miss the SLO
@@ -96,14 +125,26 @@ func (s *Study) findNeededFleet(ctx context.Context, answer *Answer) (err error)
 	}
 
 	shortfall := answer.Shortfall
-	shortfall.SearchedGPUs = larger.MaxGPUs
-	if needed != nil {
-		shortfall.NeededGPUs = new(needed.NumGPUs())
-		answer.MeasuredSlowdown = larger.defaultMargin.slowdownOfAnswer()
-		shortfall.NeededFleet = search.FleetOf(larger.space.Scope(), needed)
-		shortfall.OnlyOfClosest = study.WithoutSubjectsOf(shortfall.OnlyOfClosest, needed.FindingsUnder(&answer.Target))
+	if needed == nil {
+		shortfall.SearchedGPUs = larger.MaxGPUs
+		return nil
 	}
-	if needed != nil && larger.hasDefaultMargin() {
+
+	fleet := search.FleetOf(larger.space.Scope(), needed)
+	later, err := larger.runLaterTraffic(ctx, needed, fleet, nil)
+	if err != nil {
+		return err
+	}
+	if later.Dropped != nil {
+		return s.dropLimit(later.Dropped)
+	}
+
+	shortfall.SearchedGPUs = larger.MaxGPUs
+	shortfall.NeededGPUs = new(needed.NumGPUs())
+	shortfall.NeededFleet = fleet
+	shortfall.OnlyOfClosest = study.WithoutSubjectsOf(shortfall.OnlyOfClosest, needed.FindingsUnder(&answer.Target))
+	answer.MeasuredSlowdown = larger.defaultMargin.slowdownOfAnswer()
+	if larger.hasDefaultMargin() {
 		shortfall.NeededMargin = larger.Margin
 	}
 	return nil
@@ -144,9 +185,18 @@ func (s *Study) findServedLoad(ctx context.Context, answer *Answer) error {
 	}
 
 	served := highest.confirmedFleet
+	fleet := search.FleetOf(highest.selection.Space().Scope(), served)
+	later, err := maximizing.runLaterTraffic(ctx, served, fleet, &highest.load)
+	if err != nil {
+		return err
+	}
+	if later.Dropped != nil {
+		return s.dropLimit(later.Dropped)
+	}
+
 	shortfall.ServedLoad = &highest.load
 	shortfall.LoadKey = key
-	shortfall.ServedFleet = search.FleetOf(highest.selection.Space().Scope(), served)
+	shortfall.ServedFleet = fleet
 	shortfall.OnlyOfClosest = study.WithoutSubjectsOf(shortfall.OnlyOfClosest, served.FindingsUnder(&answer.Target))
 	return nil
 }
