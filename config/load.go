@@ -102,6 +102,8 @@ func readSources(sources Sources) (*Config, error) {
 
 	if len(sources.Trace) > 0 {
 		cfg.keyTracker.Give("--trace", "trace.path", sources.Trace)
+	} else if len(cfg.Trace.Path) > 0 {
+		cfg.serversOfLog = serversOfLog{gpu: cfg.Latency.GPU, model: cfg.Latency.ModelName}
 	}
 	if sources.Out != "" {
 		cfg.keyTracker.Give("--out", "output.dir", sources.Out)

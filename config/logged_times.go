@@ -64,6 +64,24 @@ func (c *Config) hasChosenFleet() bool {
 // HasChosenFleet reports whether the fleet comes from a search, so that other servers have probably written the log.
 func (b *Base) HasChosenFleet() bool { return b.config.hasChosenFleet() }
 
+// serversOfLog holds what a configuration file or a run.json names beside its log. It is zero if an argument names the log.
+type serversOfLog struct{ gpu, model string }
+
+// ReplacedGPUOfLog returns the GPU that a file names beside the log, if an argument has replaced it. Otherwise it returns "".
+func (b *Base) ReplacedGPUOfLog() string {
+	c := b.config
+	if c.canonicalGPU(c.serversOfLog.gpu) == c.canonicalGPU(c.Latency.GPU) {
+		return ""
+	}
+	return c.serversOfLog.gpu
+}
+
+// ReplacesModelOfLog reports whether an argument has replaced the model that a file names beside the log.
+func (b *Base) ReplacesModelOfLog() bool {
+	c := b.config
+	return c.serversOfLog.model != "" && c.serversOfLog.model != c.Latency.ModelName
+}
+
 // isAnswerOfSearch reports whether a file is the configuration in the folder of a recommendation or a sweep, or a run that
 // has noted such an origin.
 func isAnswerOfSearch(file string) bool {

@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
-	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -20,20 +21,98 @@ const minTPOTRatio = 1 + study.DefaultMargin
 // fitDoubtCodes are the findings of a fit whose factor does not become a margin.
 var fitDoubtCodes = []string{"description_in_doubt", "times_in_doubt", "thin_evidence"}
 
+// speedComparison compares the user's measurements with the prediction for today's fleet on one GPU type.
+type speedComparison struct {
+	gpu       string
+	tpotRatio float64 // measured, divided by predicted
+	fit       func(context.Context) (*fitting.Outcome, error)
+}
+
 // measureSlowdown compares today's fleet with its log or its metrics. It returns nil unless they show servers that are
 // slower than [study.DefaultMargin] allows for. On top of a correction, the slowdown would count twice.
-func measureSlowdown(ctx context.Context, scope *space.Scope) (*study.MeasuredSlowdown, error) {
+//
+// A question may name several GPU types without saying which is today's, and a log of a slower type would pass for slow
+// servers. So the type counts that leaves the least slowdown, among those that are fast enough for the measurements.
+func measureSlowdown(ctx context.Context, sp *space.Space) (*study.MeasuredSlowdown, error) {
+	scope := sp.Scope()
 	if !mayHaveMeasuredToday(scope.Base) || scope.Base.Written().Latency.Path != "" {
 		return nil, nil
 	}
-	if decoding := scope.Lab.ScrapedSpeed(); decoding != nil {
-		return slowdownOfMetrics(ctx, scope, decoding)
+
+	compare := compareLog
+	ofMetrics := scope.Lab.ScrapedSpeed() != nil
+	if ofMetrics {
+		compare = compareMetrics
 	}
-	return slowdownOfLog(ctx, scope)
+
+	var nearest *speedComparison
+	var comparedGPUs []string
+	for _, base := range withEachNamedGPU(sp) {
+		comparison, err := compare(ctx, scope.WithBase(base))
+		if err != nil {
+			return nil, err
+		}
+		if comparison == nil {
+			continue
+		}
+
+		comparedGPUs = lists.AppendMissing(comparedGPUs, comparison.gpu)
+		switch {
+		case comparison.tpotRatio < 1/minTPOTRatio: // this type is too slow to have been measured
+		case comparison.tpotRatio <= minTPOTRatio:
+			return nil, nil
+		case nearest == nil || comparison.tpotRatio < nearest.tpotRatio:
+			nearest = comparison
+		}
+	}
+	if nearest == nil {
+		return nil, nil
+	}
+
+	slowdown := study.MeasuredSlowdown{OfMetrics: ofMetrics, TPOTRatio: nearest.tpotRatio}
+	if len(comparedGPUs) > 1 {
+		slowdown.AssumedGPU = nearest.gpu
+	}
+	outcome, err := nearest.fit(ctx)
+	return withFit(slowdown, outcome, err), ctx.Err()
 }
 
-// slowdownOfLog runs today's fleet at the recorded load, whatever the load of the question is.
-func slowdownOfLog(ctx context.Context, scope *space.Scope) (*study.MeasuredSlowdown, error) {
+// withEachNamedGPU returns the user's configuration, and then the same with each other GPU type that the search tries or
+// that a file names beside the log.
+func withEachNamedGPU(sp *space.Space) []*config.Base {
+	given := sp.Scope().Base
+	bases := []*config.Base{given}
+	if space.HasOwnPools(given) { // each may have its own GPU
+		return bases
+	}
+
+	var gpus []string
+	if gpu := given.ReplacedGPUOfLog(); gpu != "" {
+		gpus = append(gpus, gpu)
+	}
+	for _, shape := range sp.Shapes() {
+		gpus = lists.AppendMissing(gpus, shape.Pools()[0].Latency.GPU)
+	}
+
+	for _, gpu := range gpus {
+		base, _ := given.With(space.Assign(tunable.GPU, gpu)) // a valid assignment
+		hasSameGPU := func(other *config.Base) bool { return gpuNameOf(other) == gpuNameOf(base) }
+		if !slices.ContainsFunc(bases, hasSameGPU) {
+			bases = append(bases, base)
+		}
+	}
+	return bases
+}
+
+// gpuNameOf returns the name that the catalogue or a GPU's file gives the GPU of a configuration, or "".
+func gpuNameOf(b *config.Base) string {
+	gpu, _ := b.Loader().GPU(b.Written().Latency.GPU) // an unknown one has no name
+	return gpu.Name
+}
+
+// compareLog runs today's fleet at the recorded load, whatever the load of the question is. It returns nil if there is no
+// TPOT to compare.
+func compareLog(ctx context.Context, scope *space.Scope) (*speedComparison, error) {
 	log := scope.Lab.Trace(scope.Base)
 	if log.Report().Measured == 0 {
 		return nil, nil
@@ -52,38 +131,33 @@ func slowdownOfLog(ctx context.Context, scope *space.Scope) (*study.MeasuredSlow
 	if err != nil || today.Status != study.OK || today.Logged == nil || today.Logged.TPOT == nil {
 		return nil, err
 	}
-	slowdown := study.MeasuredSlowdown{TPOTRatio: today.Logged.TPOT.MeasuredMs / today.Logged.TPOT.SimulatedMs}
-	if slowdown.TPOTRatio <= minTPOTRatio {
-		return nil, nil
-	}
 
-	var outcome *fitting.Outcome
-	correction, err := fitting.PrepareCorrectionOfLog(withoutLoad(today.Base), "the log", log)
-	if err == nil {
-		outcome, err = correction.Solve(ctx)
+	fit := func(ctx context.Context) (*fitting.Outcome, error) {
+		correction, err := fitting.PrepareCorrectionOfLog(withoutLoad(today.Base), "the log", log)
+		if err != nil {
+			return nil, err
+		}
+		return correction.Solve(ctx)
 	}
-	return withFit(slowdown, outcome, err), ctx.Err()
+	tpot := today.Logged.TPOT
+	return &speedComparison{gpu: gpuNameOf(today.Base), tpotRatio: tpot.MeasuredMs / tpot.SimulatedMs, fit: fit}, nil
 }
 
 func withoutLoad(b *config.Base) *config.Base { return b.Without("arrival", "limits", "metrics") }
 
-// slowdownOfMetrics compares the servers' own figures with the prediction, and not the traffic that was rebuilt from them.
-// Metrics that "reprise fit" could not compare show no slowdown.
-func slowdownOfMetrics(
-	ctx context.Context, scope *space.Scope, decoding *frommetrics.Decoding,
-) (*study.MeasuredSlowdown, error) {
+// compareMetrics compares the servers' own figures with the prediction, and not the traffic that was rebuilt from them.
+// It returns nil for metrics that "reprise fit" could not compare.
+func compareMetrics(ctx context.Context, scope *space.Scope) (*speedComparison, error) {
 	today, err := scope.AsDeployed()
 	if err != nil {
 		return nil, nil // the comparison with today's fleet reports it
 	}
 
-	servers, err := fitting.CompareMetrics(ctx, withoutLoad(today), "the metrics", decoding)
-	if err != nil || servers.Factor <= minTPOTRatio {
+	servers, err := fitting.CompareMetrics(ctx, withoutLoad(today), "the metrics", scope.Lab.ScrapedSpeed())
+	if err != nil {
 		return nil, ctx.Err()
 	}
-
-	outcome, err := servers.Fit(ctx)
-	return withFit(study.MeasuredSlowdown{OfMetrics: true, TPOTRatio: servers.Factor}, outcome, err), ctx.Err()
+	return &speedComparison{gpu: gpuNameOf(today), tpotRatio: servers.Factor, fit: servers.Fit}, nil
 }
 
 // withFit adds the result of a fit to a slowdown. It returns nil if the default margin covers the fitted factor, which is

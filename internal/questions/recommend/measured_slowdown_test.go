@@ -2,8 +2,12 @@ package recommend
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -55,4 +59,56 @@ func TestOnlyALogOfTodaysFleetWithItsOwnTPOTRaisesTheMargin(t *testing.T) {
 	expect.Equal(t, "without a TTFT", marginOf(chatLog{rate: 2, seconds: 200, tpotMs: 32}.write(t), nil, today), 0.15)
 	expect.Equal(t, "as fast as predicted", marginOf(chatLog{rate: 2, seconds: 200, ttftMs: 100, tpotMs: 24}.write(t), nil, today), 0.15)
 	expect.Equal(t, "a stated margin", marginOf(slower, statingMargin(0.1), today), 0.1)
+}
+
+// studyOfFile asks about a file that names a log beside a fleet of L40S, with some of its values replaced.
+func studyOfFile(t *testing.T, log string, set ...string) *Study {
+	text := fmt.Sprintf("trace: {path: [%q]}\nlatency: {gpu: l40s, model_name: llama-3.1-8b}\n"+
+		"cluster: {num_instances: 1}\nsla: {ttft_ms: 2000, tpot_ms: 40}\n", log)
+	file := filepath.Join(t.TempDir(), "today.yaml")
+	expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
+	base, err := config.LoadBase(config.Sources{File: file, Set: set})
+	expect.NoError(t, err)
+
+	s := mustPrepareStudy(t, onL40S(log, func(q *Question) { q.Base = base }))
+	expect.NoError(t, s.chooseMargin(t.Context()))
+	return s
+}
+
+// An A100 has nearly twice the memory bandwidth of an L40S, and an L4 about a third.
+func TestALogOfAnotherGPUOrModelShowsNoSlowerServers(t *testing.T) {
+	slow.Skip(t)
+	asPredicted := chatLog{rate: 2, seconds: 200, ttftMs: 100, tpotMs: 24}.write(t)
+	slower := chatLog{rate: 2, seconds: 200, ttftMs: 130, tpotMs: 32}.write(t)
+	onOwnGPU := studyOfFile(t, slower)
+
+	expect.Equal(t, "a faster GPU", studyOfFile(t, asPredicted, "latency.gpu=a100").defaultMargin.slowdown, nil)
+	expect.Equal(t, "a smaller model", studyOfFile(t, asPredicted, "latency.model_name=qwen3-4b").defaultMargin.slowdown, nil)
+	expect.Equal(t, "a guess for one type", onOwnGPU.defaultMargin.slowdown.AssumedGPU, "")
+	for _, gpu := range []string{"a100", "l4"} {
+		s := studyOfFile(t, slower, "latency.gpu="+gpu)
+		expect.Equal(t, gpu+": margin", s.Margin, onOwnGPU.Margin)
+		expect.Equal(t, gpu+": today's GPU", s.defaultMargin.slowdown.AssumedGPU, "l40s")
+	}
+
+	named := mustPrepareStudy(t, questionArgs{
+		trace:  slower,
+		set:    []string{"latency={gpu: a100, model_name: llama-3.1-8b}", "sla.ttft_ms=2000", "cluster.num_instances=1"},
+		vary:   []string{"latency.gpu=a100,l40s", "engine.tensor_parallel_size=1"},
+		prices: map[string]float64{"a100-sxm-80": 2, "l40s": 1},
+		change: func(q *Question) { q.WantsDefaultMargin = true },
+	})
+	expect.NoError(t, named.chooseMargin(t.Context()))
+	expect.Equal(t, "today's GPU is named second", named.Margin, onOwnGPU.Margin)
+}
+
+func TestALogProvesNothingForAnotherGPUOrModel(t *testing.T) {
+	slow.Skip(t)
+	log := chatLog{rate: 2, seconds: 200, ttftMs: 100, tpotMs: 24}.write(t)
+	isProven := func(set ...string) bool { return studyOfFile(t, log, set...).defaultMargin.provenToday != nil }
+
+	expect.Equal(t, "the file's servers", isProven(), true)
+	expect.Equal(t, "the same GPU again", isProven("latency.gpu=L40S"), true)
+	expect.Equal(t, "another GPU", isProven("latency.gpu=a100"), false)
+	expect.Equal(t, "another model", isProven("latency.model_name=qwen3-8b"), false)
 }

@@ -30,6 +30,8 @@ const MaxMargin = 1.0
 type MeasuredSlowdown struct {
 	OfMetrics bool    `json:"of_metrics"` // false for a request log
 	TPOTRatio float64 `json:"tpot_ratio"` // the measured TPOT of today's fleet, divided by the simulated one
+	// AssumedGPU is the GPU type that was taken for today's, if the question names several.
+	AssumedGPU string `json:"assumed_gpu,omitempty"`
 	// Margin covers the factor of a fit to the measurements, in whole percent. It is nil if the fit was refused.
 	Margin *float64 `json:"margin"`
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // describeMeasuredSlowdown says in sentences what the user's log or metrics have done to the margin, or returns "".
@@ -13,11 +14,12 @@ func describeMeasuredSlowdown(r *study.Recommendation, medium outputMedium) stri
 		return ""
 	}
 
+	today := human.Join(" on ", "today's fleet", slowdown.AssumedGPU)
 	source := "your log"
-	condition := "today's fleet wrote that log and had no other requests"
+	condition := today + " wrote that log and had no other requests"
 	if slowdown.OfMetrics {
 		source = "your metrics"
-		condition = "those are of today's fleet as you have described it"
+		condition = "those are of " + today + " as you have described it"
 	}
 	if slowdown.IsCovered() {
 		return "The margin comes from " + source + ": your servers are " + formatMargin(*slowdown.Margin) +
@@ -29,8 +31,8 @@ func describeMeasuredSlowdown(r *study.Recommendation, medium outputMedium) stri
 	if r.Best != nil && slowdown.NeedsFleet() && holdsIfSlower(r, sensitivityTo(slowdown)) {
 		consequence = "this fleet is still enough"
 	}
-	return fmt.Sprintf("The TPOT in %s is %.2f times that predicted for today's fleet. That was not used, because %s. If today's servers really are that slow, %s.",
-		source, slowdown.TPOTRatio, whyNotCovered(slowdown), consequence)
+	return fmt.Sprintf("The TPOT in %s is %.2f times that predicted for %s. That was not used, because %s. If today's servers really are that slow, %s.",
+		source, slowdown.TPOTRatio, today, whyNotCovered(slowdown), consequence)
 }
 
 func whyNotCovered(slowdown *study.MeasuredSlowdown) string {
