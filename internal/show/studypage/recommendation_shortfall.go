@@ -97,6 +97,10 @@ func describeServedLoad(r *study.Recommendation, medium outputMedium) string {
 	if isOnStatedGPUType(r, fleet) {
 		servers = poolsOf(fleet) + otherLevers(fleet, "")
 	}
+
+	if r.MeasuredSlowdown != nil { // the first paragraph has just named another speed
+		servers += ", but only at the predicted speed"
+	}
 	return "up to " + load + " as " + servers + medium.hint("; for details, use --"+tunable.FlagFor(shortfall.LoadKey).Name+" max")
 }
 

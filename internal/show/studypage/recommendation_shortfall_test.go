@@ -54,6 +54,16 @@ func TestBothRowsTakeThePlaceOfTheClosestFleet(t *testing.T) {
 	wantAll(t, wordsOnScreen(t, AnswerScreen{}, r), ofClosest...)
 }
 
+func TestAServedLoadIsNotClaimedForMeasuredSlowerServers(t *testing.T) {
+	r := tooFewGPUs(t)
+	r.MeasuredSlowdown = &study.MeasuredSlowdown{TPOTRatio: 1.4, Margin: new(0.3), AssumedGPU: "h100"}
+
+	screen := wordsOnScreen(t, AnswerScreen{}, r)
+
+	wantAll(t, screen, "30 % slower than predicted if today's fleet on h100 wrote that log",
+		"up to 75 users as 2 instances with TP2, but only at the predicted speed")
+}
+
 func TestAFindingOfTheClosestFleetIsKnownByItsSubject(t *testing.T) {
 	r := tooFewGPUs(t)
 	r.Findings[0].Text = "Requests waited: lower the load."
