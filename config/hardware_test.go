@@ -3,12 +3,14 @@ package config_test
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Front-end time delays everything and changes nothing else.
@@ -82,9 +84,11 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		notes := strings.Join(result.Findings.Wrap(math.MaxInt32), "\n")
-		if strings.Contains(notes, "is "+blocks+", but 27976 fit") != wantNote {
-			t.Errorf("%s blocks: %s", blocks, notes)
+		hasNote := slices.ContainsFunc(result.Findings, func(f metrics.Finding) bool {
+			return strings.Contains(f.Text, "is "+blocks+", but 27976 fit")
+		})
+		if hasNote != wantNote {
+			t.Errorf("%s blocks: %v", blocks, result.Findings)
 		}
 	}
 
