@@ -55,6 +55,27 @@ func (s *Study) runLaterTraffic(
 	return result, err
 }
 
+// checkAutoscalerOnLaterTraffic is [Study.checkLaterTraffic] for an autoscaler that is the answer. It may fail where the
+// fixed fleet holds, since later traffic may rise faster than its servers start.
+func (s *Study) checkAutoscalerOnLaterTraffic(ctx context.Context, sized *search.Outcome, answer *Answer) error {
+	if answer.autoscaled == nil {
+		return nil
+	}
+
+	later := sweep.LaterTraffic{Point: answer.autoscaled.Point, Trial: answer.autoscaled.Trial, Slowdown: sized.Point.Slowdown}
+	result, err := later.Check(sweep.WithPurpose(ctx, study.Checking), s.trialBuilder)
+	if err != nil || result.Dropped == nil {
+		return err
+	}
+
+	if answer.keepsToday() {
+		result.Dropped.AutoscaledGPUs = answer.Baseline.GPUs
+	} else {
+		result.Dropped.AutoscaledGPUs = answer.Autoscaler.Winner().GPUs
+	}
+	return s.dropLimit(result.Dropped)
+}
+
 // dropLimit rejects the running search in favour of one to the end of the trace.
 func (s *Study) dropLimit(dropped *study.DroppedLimit) *rejection {
 	return &rejection{amend: func(ctx context.Context) error {

@@ -2,12 +2,14 @@ package recommend
 
 import (
 	"context"
+	"math"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
 // risingQuestion has 100 requests that come 4 s apart, and then 600 that come laterGapMs apart. Each keeps an instance busy
@@ -103,4 +105,38 @@ func TestAShortfallMustHoldOnLaterTraffic(t *testing.T) {
 		expect.Equal(t, c.name+": the limit is dropped", answer.DroppedLimit != nil, c.dropsLimit)
 		expect.Equal(t, c.name+": the served load fits", *answer.Shortfall.ServedLoad <= 1.1*capacity, true)
 	}
+}
+
+// For two hours the load swells slowly to 4 busy instances, and ebbs again. After an idle half hour it jumps to 3 at once,
+// which a fixed fleet serves, but not a pool whose servers take 3 minutes to start.
+func TestAnAutoscalerMustHoldOnLaterTraffic(t *testing.T) {
+	slow.Skip(t)
+	const serviceMs, partMs = 10_000, 7_500_000
+	var arrivalsMs []int
+	for ms, due := 0, 1.0; ms < partMs+3_000_000; ms += 100 {
+		busyInstances := 0.3
+		if distance := math.Abs(float64(ms)/partMs - 0.5); distance < 0.3 {
+			busyInstances += 3.7 * (1 - distance/0.3)
+		} else if ms > partMs+1_800_000 {
+			busyInstances = 3
+		}
+
+		if due += busyInstances * 100 / serviceMs; due >= 1 {
+			arrivalsMs = append(arrivalsMs, ms)
+			due--
+		}
+	}
+	log := writeRequestLog(t, len(arrivalsMs), func(i int) (ms, input, output int) { return arrivalsMs[i], 10, 1 })
+	question := serialQuestion(log, "latency.prefill_ms=10000", "sla.ttft_ms=25000", "arrival.profile.duration_s=7500",
+		"cluster.router.mode=least_loaded", "cluster.scaling.startup_ms=180000")
+	question.attain = 0.98
+	question.change = func(q *Question) { q.TunesAutoscaler = true }
+
+	_, answer := question.mustAnswer(t)
+
+	if answer.DroppedLimit == nil {
+		t.Fatal("the limit was kept")
+	}
+	expect.Equal(t, "the part's answer is an autoscaler", answer.DroppedLimit.AutoscaledGPUs > 0, true)
+	expect.Equal(t, "a limit in the file", strings.Contains(string(answer.Config(t.TempDir())), "duration_s"), false)
 }

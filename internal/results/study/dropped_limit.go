@@ -11,6 +11,8 @@ type DroppedLimit struct {
 	AtRate bool `json:"at_rate,omitempty"`
 	// Fleet is the fleet that was recommended for the part. A sweep has none.
 	Fleet *Fleet `json:"fleet,omitempty"`
+	// AutoscaledGPUs takes the place of Fleet if an autoscaler was recommended for the part. It is the mean of its GPUs.
+	AutoscaledGPUs float64 `json:"autoscaled_gpus,omitempty"`
 	// Axes and Labels give the highest load on the part, after a sweep's other axes. They are nil for a given load.
 	Axes   []string `json:"axes,omitempty"`
 	Labels []string `json:"labels,omitempty"`

@@ -18,6 +18,8 @@ func describePartsAnswer(d *study.DroppedLimit) string {
 	fleet := "the fleet"
 	if d.Fleet != nil {
 		fleet = "a fleet of " + fleetSize(d.Fleet)
+	} else if d.AutoscaledGPUs > 0 {
+		fleet = "an autoscaler with " + meanSizeAndPrice(&study.Fleet{GPUs: d.AutoscaledGPUs})
 	}
 
 	load := study.Place{Axes: d.Axes, Labels: d.Labels}.Where()
