@@ -36,11 +36,9 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 		scope:          s,
 		space:          &Space{scope: s},
 		ctx:            ctx,
-		heldValues:     Labels{},
+		heldValues:     heldValues,
 		shapesByLabels: map[string]*Shape{},
 	}
-	maps.Copy(builder.heldValues, heldValues)
-	maps.Copy(builder.heldValues, s.heldGPUs)
 
 	var userGrid fleetGrid
 	userGrid.addAxes(s.Fixed, s.UserAxes()...)
@@ -128,7 +126,10 @@ func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*l
 func (b *spaceBuilder) expandGrid(g sweep.Grid) []gridPoint {
 	g = slices.Clone(g)
 	for i := range g {
-		value, isHeld := b.heldValues[g[i].Name]
+		value, isHeld := b.scope.heldGPUs[g[i].Name]
+		if !isHeld {
+			value, isHeld = b.heldValues[g[i].Name]
+		}
 		if heldIndex := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == value }); isHeld &&
 			heldIndex >= 0 {
 			g[i].Values = g[i].Values[heldIndex : heldIndex+1]
