@@ -215,6 +215,7 @@ func (s *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 func (s *Study) runTrial(ctx context.Context, i int) (err error) {
 	plan, t := *s.configuredRun.run.Plan(), &s.results.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
+	plan.Arrival, plan.Window = s.configuredRun.plan.Arrival, s.configuredRun.plan.Window // they select the part of a log
 	plan.Pools[s.poolIndex].Instances, plan.Pools[s.poolIndex].Scaling.Policy = t.Instances, fleet.None
 
 	observers := run.Options{Row: t.Row, Task: t.Task}
