@@ -119,6 +119,30 @@ func (f *fleetRun) checkSchedules() error {
 	return nil
 }
 
+// countTimesFrom makes the stated times of faults and schedules count from startMs of the run. Call it before the run.
+func (f *fleetRun) countTimesFrom(startMs float64) {
+	for i := range f.faults {
+		f.faults[i].AtMs = new(startMs + *f.faults[i].AtMs) // other runs share the stated value
+	}
+	f.faultImpact = fleet.NewImpact(f.faults)
+
+	for _, s := range f.scalers {
+		schedule, ok := s.Policy.(*fleet.Schedule)
+		if !ok {
+			continue
+		}
+
+		// Without a stated start-up time to wait for, a target at 0 is the pool's initial size, which a warm-up needs too.
+		pool := &f.plan.Pools[s.Pools[0]]
+		beginsAtTarget := pool.Scaling.StartupMs == 0 || pool.HasAssumedStartup
+		for i := range *schedule {
+			if step := &(*schedule)[i]; step.AtMs > 0 || !beginsAtTarget {
+				step.AtMs += startMs
+			}
+		}
+	}
+}
+
 func (f *fleetRun) hasScalingOrFaults() bool { return len(f.scalers)+len(f.faults) > 0 }
 
 // attachController attaches the controller that applies scaling decisions and faults to the instances of s.

@@ -196,6 +196,11 @@ func (r *run) scalingPolicies() (policies []string) {
 // describeFaults lists the first few scheduled faults, and says how many faults did not occur.
 func (r *run) describeFaults() string {
 	const maxListed = 4
+	origin := ""
+	if r.Figure(summarykey.LoadPartWarmUpS) > 0 { // the charts count from the start of that warm-up
+		origin = " after the warm-up"
+	}
+
 	var list []string
 	for _, f := range r.Setting("cluster.faults").Array() {
 		if file := f.Get("path").Str; file != "" {
@@ -210,7 +215,7 @@ func (r *run) describeFaults() string {
 		pool := strings.TrimSpace(f.Get("bucket").Str + " " + f.Get("pool").Str)
 		target = human.Join(" in ", target, pool)
 		kind := faultName(f.Get("kind").Str)
-		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num)))
+		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num))+origin)
 	}
 
 	if len(list) > maxListed {
