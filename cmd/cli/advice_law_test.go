@@ -135,6 +135,7 @@ var adviceEdits = []adviceEdit{
 	{code: "idle_instances", words: `Bucket (\w+),.*Move instances or the border`, goal: doesNoHarm, apply: moveBorder},
 
 	{code: "load_not_reached", words: `Use a (longer trace|trace whose)`},
+	{code: "rejected", words: `Servers that extend the model's context`},
 	{code: "assumed_link", words: `your network's bandwidth`},
 	{code: "tight_memory", words: `start-up log`},
 	{code: "long_prompts", words: `If your lengths vary less|give them a class`},
