@@ -73,6 +73,11 @@ func oracleCases(t *testing.T) (cases []*oracleCase) {
 			}
 			for _, c := range list {
 				c.dir = filepath.Dir(path)
+
+				// The oracle knows only these two rules, so its cases do not name them.
+				c.Config.Cluster.GlobalRouter.Distance = "width"
+				c.Config.Cluster.GlobalRouter.LoadBasis = "slots"
+
 				if c.Routing != "" {
 					cases = append(cases, c)
 				}
