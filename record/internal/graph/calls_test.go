@@ -232,7 +232,7 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 		nodeOf(t, r, "a/1").Output.Keys(nil, 1),
 		token.IDs(ids{7, 8}).Keys(nil, 1))
 
-	expect.Equal(t, "size", r.Size, Size{Tasks: 3, Nodes: 5, Calls: 5, WithIDs: 3})
+	expect.Equal(t, "size", r.Size, Size{Tasks: 3, Nodes: 5, Calls: 5, WithIDs: 3, WithAnyIDs: 4})
 	expect.Equal(t, "one source", idSourceLabel("", "server"), "server")
 	expect.Equal(t, "equal sources", idSourceLabel("server", "server"), "server")
 }
