@@ -55,3 +55,26 @@ func TestARunKeepsTheKeysThatItTookFromAnEarlyCorrection(t *testing.T) {
 		expect.Equal(t, name, info.Derived, c.want)
 	}
 }
+
+func TestAReplayOfAPartKeepsItsRequests(t *testing.T) {
+	const warmUp = `"metrics": {"warm_up": {"seconds": 2}}`
+	for name, c := range map[string]struct {
+		asked, sent string
+		wantsStated bool
+	}{
+		"a warm-up inside the part": {asked: `"arrival": {"from_s": 9}`, sent: `"arrival": {"from_s": 9}`, wantsStated: true},
+		"a warm-up before it":       {asked: `"arrival": {"from_s": 9}`, sent: `"arrival": {"from_s": 7}`},
+		"a stated warm-up":          {asked: `"arrival": {"from_s": 9}, ` + warmUp, sent: `"arrival": {"from_s": 9}`},
+		"a limit":                   {asked: `"arrival": {"from_s": 9}, "limits": {"requests": 50}`, sent: `"arrival": {"from_s": 9}`},
+		"a whole log":               {asked: `"arrival": {}`, sent: `"arrival": {}`},
+	} {
+		info := rundir.Info{
+			Config: []byte("{" + c.sent + ", " + warmUp + "}"),
+			Live:   &rundir.Live{Workload: []byte("{" + c.asked + "}")},
+		}
+
+		seconds, ok := warmUpInsidePart(&info)
+
+		expect.Equal(t, name, ok && seconds == "2", c.wantsStated)
+	}
+}
