@@ -194,3 +194,20 @@ func TestARecordedClosedLoopLastsAtLeastForItsPauses(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Equal(t, "two pauses of 20 ms", length, Length{Ms: 40, Requests: 3, Bound: AtLeast})
 }
+
+func TestAScaleMultipliesTheRateOfGeneratedTrafficOnce(t *testing.T) {
+	lengthOf := func(settings string) Length {
+		spec := specWith(t, settings)
+		spec.Generated = &frommeans.Traffic{Input: 100, Output: 10}
+		prepared, err := Prepare(spec)
+		expect.NoError(t, err)
+
+		length, err := prepared.Length()
+		expect.NoError(t, err)
+		return length
+	}
+
+	scaled := lengthOf(`{"arrival": {"rate": 2, "scale": 3}, "limits": {"requests": 60}}`)
+
+	expect.Equal(t, "the length", scaled, lengthOf(`{"arrival": {"rate": 6}, "limits": {"requests": 60}}`))
+}
