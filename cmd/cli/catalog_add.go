@@ -74,7 +74,7 @@ parameters that are then printed with the model card. The families are:
 					Remedy("Add --to FILE, or set REPRISE_MODELS to a file.")
 			}
 			if err := predict.AddModel(catalogFile, model); err != nil {
-				return err
+				return asRunFailureIfUnwritten(err)
 			}
 
 			text := fmt.Sprintf("added %s to %s: %s\n", model.Name, catalogFile, describeModel(model))

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
+	"syscall"
 
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -34,6 +36,15 @@ func asRunFailure(err error) error {
 		return nil
 	}
 	return &exitError{exitFailed, err}
+}
+
+// asRunFailureIfUnwritten marks an error as a failure of the run if the disk did not take a file's content.
+func asRunFailureIfUnwritten(err error) error {
+	pathErr, ok := errors.AsType[*fs.PathError](err)
+	if ok && (pathErr.Op == "write" || errors.Is(err, syscall.ENOSPC)) {
+		return asRunFailure(err)
+	}
+	return err
 }
 
 // noFileMessage is the message for a command that was interrupted before it had a result.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
@@ -209,7 +210,7 @@ func AddModel(path string, m *arch.Model) error {
 	header, rows := m.Rows()
 	if columns := strings.Join(header, ","); isRepeat || !bytes.Contains(oldText, []byte(columns)) {
 		if text.Len() > 0 {
-			if err := os.WriteFile(path+".bak", oldText, 0o666); err != nil {
+			if err := atomicfile.WriteFile(path+".bak", oldText); err != nil {
 				return err
 			}
 		}
@@ -224,8 +225,5 @@ func AddModel(path string, m *arch.Model) error {
 	if err := errors.Join(csv.NewWriter(text).WriteAll(rows), os.MkdirAll(filepath.Dir(path), 0o777)); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".tmp", text.Bytes(), 0o666); err != nil {
-		return err
-	}
-	return os.Rename(path+".tmp", path)
+	return atomicfile.WriteFile(path, text.Bytes())
 }

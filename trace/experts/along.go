@@ -2,8 +2,6 @@ package experts
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -11,16 +9,15 @@ import (
 // Along wraps dst so that writing a task also copies its expert ids from source to a new file at path. Closing the
 // result closes source.
 func Along(dst trace.Sink, path string, source *File) (trace.Sink, error) {
-	writer, err := Create(filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path)))
+	writer, err := Create(path)
 	if err != nil {
 		return nil, errors.Join(err, source.Close())
 	}
-	return &copyingSink{dst, path, source, writer}, nil
+	return &copyingSink{dst, source, writer}, nil
 }
 
 type copyingSink struct {
 	trace.Sink
-	path   string
 	source *File
 	writer *Writer
 }
@@ -51,13 +48,19 @@ func (s *copyingSink) Write(t *trace.Task) error {
 // Close completes the expert file under a temporary name, commits the trace, and then renames the expert file. Existing
 // files at both paths thus stay until the new ones are complete.
 func (s *copyingSink) Close() error {
-	if err := errors.Join(s.writer.Close(), s.source.Close()); err != nil {
+	expertFile, err := s.writer.writeUncommitted()
+	if err != nil {
+		return errors.Join(err, s.source.Close(), s.Sink.Abort())
+	}
+	defer expertFile.Abort()
+
+	if err := s.source.Close(); err != nil {
 		return errors.Join(err, s.Sink.Abort())
 	}
 	if err := s.Sink.Close(); err != nil {
-		return errors.Join(err, os.Remove(s.writer.path))
+		return err
 	}
-	return os.Rename(s.writer.path, s.path)
+	return expertFile.Commit()
 }
 
 func (s *copyingSink) Abort() error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
 )
 
@@ -125,11 +126,11 @@ func (w *Writer) Add(key string, table *Table) error {
 
 // Close writes the file.
 func (w *Writer) Close() error {
-	err := w.buf.Flush()
-	if err == nil {
-		err = w.writeFile()
+	out, err := w.writeUncommitted()
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, w.removeTempFile())
+	return out.Commit()
 }
 
 // Abort discards the file.
@@ -139,22 +140,23 @@ func (w *Writer) removeTempFile() error {
 	return errors.Join(w.tempFile.Close(), os.Remove(w.tempFile.Name()))
 }
 
-// writeFile writes the header and data to a temporary file and renames it.
-func (w *Writer) writeFile() error {
-	out, err := os.CreateTemp(filepath.Dir(w.path), "."+filepath.Base(w.path)+".*")
+// writeUncommitted ends the writer, and returns the complete file, which does not have its name yet.
+func (w *Writer) writeUncommitted() (*atomicfile.File, error) {
+	out, err := atomicfile.Create(w.path)
 	if err != nil {
-		return err
+		return nil, errors.Join(err, w.removeTempFile())
 	}
-	if err := w.copyTo(out); err != nil {
-		return errors.Join(err, out.Close(), os.Remove(out.Name()))
+
+	if err := errors.Join(w.copyTo(out), w.removeTempFile()); err != nil {
+		return nil, errors.Join(err, out.Abort())
 	}
-	if err := out.Close(); err != nil {
-		return errors.Join(err, os.Remove(out.Name()))
-	}
-	return os.Rename(out.Name(), w.path)
+	return out, nil
 }
 
-func (w *Writer) copyTo(out *os.File) error {
+func (w *Writer) copyTo(out io.Writer) error {
+	if err := w.buf.Flush(); err != nil {
+		return err
+	}
 	head, err := w.header()
 	if err != nil {
 		return err
@@ -162,11 +164,7 @@ func (w *Writer) copyTo(out *os.File) error {
 	if _, err := w.tempFile.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if err := pack(out, io.MultiReader(strings.NewReader(head), w.tempFile),
-		strings.HasSuffix(w.path, zstdSuffix)); err != nil {
-		return err
-	}
-	return out.Sync()
+	return pack(out, io.MultiReader(strings.NewReader(head), w.tempFile), strings.HasSuffix(w.path, zstdSuffix))
 }
 
 // header returns the safetensors header: an 8-byte length, then JSON padded to a multiple of 8.

@@ -1,11 +1,9 @@
 // Package atomicfile writes files so that the earlier version stays intact until the new one is complete.
 //
-// [WriteFile] writes a single file, and a [Set] writes a main file with its companion files.
+// A [File] or [WriteFile] writes a single file, and a [Set] writes a main file with its companion files.
 package atomicfile
 
 import (
-	"cmp"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"io"
@@ -41,42 +39,16 @@ func Bytes(data []byte) func(io.Writer) error {
 
 // Write is [WriteFile] for content that a function writes.
 func Write(path string, content func(io.Writer) error) error {
-	info, err := os.Stat(path)
-	if err == nil && !info.Mode().IsRegular() { // such as /dev/stdout
-		return createFile(path, content, 0o666)
-	}
-
-	// Replace the target of a symbolic link and not the link itself, and reuse an existing file's permissions.
-	target, mode := path, fs.FileMode(0o666)
-	if resolved, err := filepath.EvalSymlinks(path); err == nil && info != nil {
-		target, mode = resolved, info.Mode().Perm()
-	}
-
-	tempPath := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
-	err = createFile(tempPath, content, mode)
-	if err == nil {
-		err = os.Rename(tempPath, target)
-	}
-	if err != nil {
-		_ = os.Remove(tempPath) // it may not exist
-	}
-	return errorWithPath(path, err)
-}
-
-func createFile(path string, content func(io.Writer) error, mode fs.FileMode) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	file, err := Create(path)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(content(f), f.Close())
-}
+	defer file.Abort()
 
-// errorWithPath replaces the path in a file system error.
-func errorWithPath(path string, err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
+	if err := content(file); err != nil {
+		return err
 	}
-	return err
+	return file.Commit()
 }
 
 // Set is a main file and its companions, whose names are the main file's name plus a suffix. They are written in a

@@ -1,6 +1,7 @@
 package atomicfile
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -116,8 +117,11 @@ func copyFile(from, to string) error {
 	}
 	defer source.Close()
 
-	return createFile(to, func(w io.Writer) error {
-		_, err := io.Copy(w, source)
+	target, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
 		return err
-	}, 0o600)
+	}
+
+	_, err = io.Copy(target, source)
+	return errors.Join(err, target.Close())
 }

@@ -2,13 +2,13 @@ package page
 
 import (
 	"bytes"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -61,24 +61,28 @@ func IsGenerated(path string) bool {
 // Write writes all files under temporary names and then renames them, so that a full disk leaves an
 // earlier report whole. It returns the paths that it wrote.
 func (f *Files) Write() (written []string, err error) {
-	tempPaths := make([]string, len(f.paths))
+	files := make([]*atomicfile.File, len(f.paths))
 	for i, path := range f.paths {
-		tempPaths[i] = filepath.Join(filepath.Dir(path), ".reprise-"+rand.Text())
-		defer os.Remove(tempPaths[i])
-		err = os.MkdirAll(filepath.Dir(path), 0o777)
-		if err == nil {
-			err = os.WriteFile(tempPaths[i], f.contents[i], 0o666)
-		}
-		if err != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+
+		files[i], err = atomicfile.Create(path)
+		if err != nil {
+			return nil, err
+		}
+		defer files[i].Abort()
+
+		if _, err := files[i].Write(f.contents[i]); err != nil {
+			return nil, err
 		}
 	}
 
-	for i, path := range f.paths {
-		if err := os.Rename(tempPaths[i], path); err != nil {
-			return written, fmt.Errorf("%s: %w", path, err)
+	for i, file := range files {
+		if err := file.Commit(); err != nil {
+			return written, err
 		}
-		written = append(written, path)
+		written = append(written, f.paths[i])
 	}
 	return written, nil
 }

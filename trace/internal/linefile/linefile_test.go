@@ -313,7 +313,7 @@ func TestOutputErrorsNameTheFinalPath(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		o.f.Close()
+		o.f.Abort()
 		io.WriteString(o, "a line")
 
 		want := "write " + path + ": file already closed"

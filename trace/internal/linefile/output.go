@@ -4,21 +4,18 @@ import (
 	"bufio"
 	"errors"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 )
 
 // Output writes a file atomically: the file gets its name on Close. A name ending in .gz or .zst
 // selects compression.
 type Output struct {
-	path       string
-	f          *os.File
+	f          *atomicfile.File
 	compressor io.WriteCloser // nil if plain
 	w          *bufio.Writer
 	done       bool
@@ -36,13 +33,11 @@ func CreateFast(path string) (*Output, error) {
 }
 
 func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, error) {
-	tempPath := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+strconv.Itoa(os.Getpid()))
-	o := &Output{path: path}
-	f, err := os.OpenFile(tempPath, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
+	f, err := atomicfile.Create(path)
 	if err != nil {
-		return nil, o.withFinalPath(err)
+		return nil, err
 	}
-	o.f = f
+	o := &Output{f: f}
 
 	switch {
 	case strings.HasSuffix(path, ".gz"):
@@ -51,8 +46,7 @@ func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, e
 		o.compressor, err = zstd.NewWriter(f, zstdOptions...)
 	}
 	if err != nil {
-		f.Close()
-		return nil, errors.Join(err, os.Remove(tempPath))
+		return nil, errors.Join(err, f.Abort())
 	}
 
 	if o.compressor != nil {
@@ -64,18 +58,7 @@ func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, e
 }
 
 // Write appends to the file.
-func (o *Output) Write(p []byte) (int, error) {
-	n, err := o.w.Write(p)
-	return n, o.withFinalPath(err)
-}
-
-// withFinalPath replaces the temporary path in a file system error with the final path.
-func (o *Output) withFinalPath(err error) error {
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		return &fs.PathError{Op: pathErr.Op, Path: o.path, Err: pathErr.Err}
-	}
-	return err
-}
+func (o *Output) Write(p []byte) (int, error) { return o.w.Write(p) }
 
 // Close flushes and renames the file. On failure it removes the file.
 func (o *Output) Close() error {
@@ -88,25 +71,15 @@ func (o *Output) Close() error {
 		err = o.compressor.Close()
 	}
 	if err != nil {
-		return errors.Join(o.withFinalPath(err), o.Abort())
+		return errors.Join(err, o.Abort())
 	}
 
 	o.done = true
-	err = o.f.Close()
-	if err == nil {
-		err = os.Rename(o.f.Name(), o.path)
-	}
-	if err != nil {
-		return errors.Join(o.withFinalPath(err), os.Remove(o.f.Name()))
-	}
-	return nil
+	return o.f.Commit()
 }
 
 // Abort discards the file. After Close it does nothing.
 func (o *Output) Abort() error {
-	if o.done {
-		return nil
-	}
 	o.done = true
-	return errors.Join(o.f.Close(), os.Remove(o.f.Name()))
+	return o.f.Abort()
 }
