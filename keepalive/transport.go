@@ -2,8 +2,9 @@
 //
 // A server may close an idle connection at any time; vLLM does so after five seconds, a typical
 // tool duration. A request sent at that moment is never read, and net/http retries only idempotent
-// methods. A [Transport] retries such requests, and no others. A [Trip] records what happened to a
-// request, and [RetryAfter] reads how long a server asks a client to wait.
+// methods. A [Transport] retries such requests. It cannot tell them from requests that a server has read and
+// dropped at once, so a [Trip] records each such attempt with what else happened to a request.
+// [RetryAfter] reads how long a server asks a client to wait.
 package keepalive
 
 import (
@@ -21,6 +22,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.WithContext(httptrace.WithClientTrace(r.Context(), trip.clientTrace()))
 	for {
 		trip.beginAttempt()
+		sendMs := trip.nowMs()
 		response, err := t.Transport.RoundTrip(r)
 		if err == nil || r.Context().Err() != nil || !trip.hitStaleConn() || r.GetBody == nil {
 			return response, err
@@ -32,5 +34,6 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		r = r.Clone(r.Context())
 		r.Body = body
+		trip.dropped = append(trip.dropped, DroppedAttempt{SendMs: sendMs, EndMs: trip.nowMs()})
 	}
 }

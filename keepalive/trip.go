@@ -14,6 +14,12 @@ type Trip struct {
 	nowMs                               func() float64
 	connectedAt, writtenAt, firstByteAt atomicTime
 	connReused                          atomic.Bool
+	dropped                             []DroppedAttempt
+}
+
+// DroppedAttempt is an attempt whose connection closed without a response, and after which the request was sent again.
+type DroppedAttempt struct {
+	SendMs, EndMs float64
 }
 
 // atomicTime holds a time in ms as the bits of a float64.
@@ -24,6 +30,9 @@ func (t *atomicTime) ms() float64    { return math.Float64frombits(t.bits.Load()
 
 // Reused reports whether the connection had been used before.
 func (t *Trip) Reused() bool { return t.connReused.Load() }
+
+// Dropped returns the attempts before the last one. Unlike the times, it may be read only after the round trip.
+func (t *Trip) Dropped() []DroppedAttempt { return t.dropped }
 
 // WrittenMs returns the time at which the request was fully written.
 func (t *Trip) WrittenMs() float64 { return t.writtenAt.ms() }

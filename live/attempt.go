@@ -37,7 +37,8 @@ type activeCall struct {
 	extraFields         []dialect.Member  // JSON fields to add to the encoded body, which depend on the routing
 	heldSinceMs, heldMs float64           // since when, and for how long, the router has held the call back
 
-	attempts      int32
+	attempts      int32           // started by the loop; the HTTP client makes numResends more
+	numResends    int32           // after a connection closed without a response
 	failures      []failedAttempt // failed attempts that were retried
 	sentMs        float64         // time of the first attempt; NaN until known
 	sawFirstToken bool            // the loop has seen the first token
@@ -53,6 +54,13 @@ type failedAttempt struct {
 	Kind   metrics.Reason `json:"kind"`
 	Status int            `json:"status,omitempty"`
 	Detail string         `json:"detail"`
+}
+
+func (c *activeCall) addFailure(attempt failedAttempt) {
+	if math.IsNaN(c.sentMs) {
+		c.sentMs = float64(attempt.SendMs)
+	}
+	c.failures = append(c.failures, attempt)
 }
 
 // startAttempt starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the
@@ -131,6 +139,16 @@ func (l *eventLoop) nextReportTokens(call *activeCall) int32 {
 
 // attemptEnded retries or ends a call.
 func (l *eventLoop) attemptEnded(call *activeCall, answer *wire.Answer) {
+	call.numResends += int32(len(answer.Dropped))
+	for _, dropped := range answer.Dropped {
+		call.addFailure(failedAttempt{
+			SendMs: number(dropped.SendMs),
+			EndMs:  number(dropped.EndMs),
+			Kind:   metrics.Unreachable,
+			Detail: "the connection closed without a response",
+		})
+	}
+
 	if math.IsNaN(call.sentMs) {
 		call.sentMs = answer.SendMs
 	}
@@ -156,7 +174,7 @@ func (l *eventLoop) scheduleRetry(call *activeCall, answer *wire.Answer) bool {
 		return false
 	}
 
-	call.failures = append(call.failures, failedAttempt{
+	call.addFailure(failedAttempt{
 		number(answer.SendMs),
 		number(answer.LastByteMs),
 		failure.Kind,

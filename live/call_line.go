@@ -81,7 +81,7 @@ func callLineOf(call *activeCall, answer *wire.Answer, status metrics.Status, re
 		Task:        call.Task.ID,
 		Status:      status.String(),
 		Reason:      reason,
-		Attempts:    call.attempts,
+		Attempts:    call.attempts + call.numResends,
 		Failures:    call.failures,
 		Target:      target,
 		DueMs:       number(call.ReadyMs),

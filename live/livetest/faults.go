@@ -18,6 +18,7 @@ type Faults struct {
 	ExtraTokens int    // surplus tokens to generate
 
 	// Refusals.
+	Reset       int    // number of attempts whose connection closes without a response
 	Unavailable int    // number of attempts that get a 503
 	RetryAfter  string // their Retry-After header
 	Refuse      string // status 400 with this text
@@ -43,6 +44,8 @@ type Faults struct {
 // injectError writes an error response if a fault calls for one, and reports whether it did.
 func (f *Faults) injectError(w http.ResponseWriter, received *Received) bool {
 	switch {
+	case received.Attempt <= f.Reset:
+		panic(http.ErrAbortHandler)
 	case received.Attempt <= f.Unavailable:
 		if f.RetryAfter != "" {
 			w.Header().Set("Retry-After", f.RetryAfter)

@@ -174,6 +174,10 @@ func (c *Client) do(ctx context.Context, req *Request, answer *Answer) *Failure 
 	}()
 
 	response, err := c.http.Do(newHTTPRequest(tracedCtx, req))
+	answer.Dropped = trip.Dropped()
+	if numDropped := len(answer.Dropped); numDropped > 0 {
+		answer.SendMs = answer.Dropped[numDropped-1].EndMs
+	}
 	if err != nil {
 		defer stop()
 		return networkFailure(ctx, err, metrics.Unreachable, 0)
