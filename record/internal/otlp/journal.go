@@ -86,10 +86,12 @@ func sortedGenAISpans(allSpans []Span) (spans []*Span, numUnrelated int) {
 		}
 	}
 
-	slices.SortStableFunc(spans, func(a, b *Span) int {
-		return cmp.Or(cmp.Compare(a.StartNs, b.StartNs), cmp.Compare(b.EndNs, a.EndNs))
-	})
+	slices.SortStableFunc(spans, byStartOuterFirst)
 	return spans, numUnrelated
+}
+
+func byStartOuterFirst(a, b *Span) int {
+	return cmp.Or(cmp.Compare(a.StartNs, b.StartNs), cmp.Compare(b.EndNs, a.EndNs))
 }
 
 type journalBuilder struct {
@@ -177,7 +179,7 @@ func (b *journalBuilder) addCall(span *Span) {
 		call.Choices = request.Choices
 	}
 
-	if ttftSeconds := span.numberAttr("gen_ai.response.time_to_first_chunk"); ttftSeconds >= 0 {
+	if ttftSeconds := span.numberAttr(ttftAttribute); ttftSeconds >= 0 {
 		ms := min(call.StartMs+float64(ttftSeconds*1000), call.EndMs)
 		call.FirstMs = &ms
 	}

@@ -10,6 +10,12 @@ import (
 // repair leaves one span per call or tool run and gives each an end. spans must be sorted by start
 // time. The notes describe the changes.
 func (f spanForest) repair(spans []*Span) (kept []*Span, notes []string) {
+	spans, numJoined := f.joinPrefillSpans(spans)
+	if numJoined > 0 {
+		notes = append(notes,
+			human.Counted(numJoined, "span")+" of prefill servers joined with those of decode servers: each request counts once")
+	}
+
 	duplicates := f.nestedDuplicates(spans)
 	kept = slices.DeleteFunc(slices.Clone(spans), func(s *Span) bool { return duplicates[s] })
 	duplicates = overlappingDuplicates(kept)

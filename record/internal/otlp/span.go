@@ -16,7 +16,8 @@ type Span struct {
 	Trace, ID, Parent string
 	StartNs, EndNs    uint64 // Unix time
 	Failed            bool
-	endUnknown        bool   // it has no valid end
+	endUnknown        bool // it has no valid end
+	name              string
 	service, scope    string // the process and the instrumentation that wrote it
 	attributes        pcommon.Map
 	events            []spanEvent
@@ -50,6 +51,7 @@ func spanOf(s ptrace.Span) Span {
 		StartNs:    uint64(s.StartTimestamp()),
 		EndNs:      max(uint64(s.EndTimestamp()), uint64(s.StartTimestamp())),
 		Failed:     s.Status().Code() == ptrace.StatusCodeError,
+		name:       s.Name(),
 		attributes: attributes,
 		events:     events,
 		endUnknown: s.EndTimestamp() < s.StartTimestamp(),
