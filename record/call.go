@@ -21,6 +21,7 @@ type call struct {
 	recorder          *Recorder
 	api               wire.API
 	path              string // relative to the server's root
+	isUnsupported     bool   // see [wire.Unsupported]
 	seq               int64
 	identity          journal.Identity
 	attempt           int32
@@ -66,6 +67,7 @@ func (r *Recorder) beginCall(api wire.API, req *http.Request, body []byte, pathS
 		recorder:      r,
 		api:           api,
 		path:          req.URL.Path,
+		isUnsupported: wire.Unsupported(req),
 		seq:           r.seq.Add(1),
 		body:          body,
 		header:        req.Header.Clone(),
@@ -122,6 +124,13 @@ func (c *call) markUnreachable(err error) {
 	if !errors.Is(err, context.Canceled) {
 		c.abortReason = "unreachable"
 	}
+}
+
+// endAtUpgrade finishes a call that has opened a WebSocket. Its messages pass unread, and it may stay open when the
+// recording ends.
+func (c *call) endAtUpgrade() {
+	c.status = http.StatusSwitchingProtocols
+	c.finish()
 }
 
 // end finishes the call if it is still open. A response that neither ended nor broke means that the

@@ -54,7 +54,7 @@ type addedFields struct {
 
 // mayChangeBody reports whether the recorder may add fields to the call's request.
 func (c *call) mayChangeBody(req *http.Request) bool {
-	isOpaque := req.Header.Get("Content-Encoding") != "" || wire.Unsupported(req.Method, c.path)
+	isOpaque := req.Header.Get("Content-Encoding") != "" || c.isUnsupported
 	return !isOpaque && c.recorder.opts.Ask != AskNever
 }
 

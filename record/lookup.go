@@ -42,6 +42,8 @@ type idLookup struct {
 	// Vital is set if a length of the call is unknown, so that the trace cannot have the call unless the lookup
 	// succeeds.
 	Vital bool `json:"vital,omitempty"`
+	// Cancelled is set if the client left before the end of the response.
+	Cancelled bool `json:"cancelled,omitempty"`
 
 	credentials http.Header // the client's; not part of the JSON
 }
@@ -62,6 +64,7 @@ func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
 		Prompt:       ids.input,
 		Images:       ids.images,
 		credentials:  credentialHeaders(c.header),
+		Cancelled:    entry.Outcome == journal.Cancelled,
 		Vital:        ids.lacksLength(entry.Input, entry.Output),
 	}
 	if entry.IDs != nil {

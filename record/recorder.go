@@ -51,8 +51,7 @@ type Recorder struct {
 	cancelTraffic       context.CancelFunc
 	largeCallMu         sync.Mutex // held while a large call is written
 	logWriteFailureOnce sync.Once
-	loggedLossReasons   sync.Map  // the reasons for which a lost call has been logged
-	logDroppedIDsOnce   sync.Once // for a gateway that drops ids
+	loggedLines         sync.Map // see [Recorder.logOnce]
 }
 
 // Counts summarizes the traffic so far.
@@ -195,8 +194,13 @@ func (r *Recorder) appendEntry(e *journal.Entry) bool {
 
 // logLostCall warns that a call is lost, once for each reason, so that the user can restart the recording early.
 func (r *Recorder) logLostCall(reason string) {
-	if _, alreadyLogged := r.loggedLossReasons.LoadOrStore(reason, true); !alreadyLogged {
-		r.opts.Log("the trace will lack a call, and every later one like it: " + reason)
+	r.logOnce("the trace will lack a call, and every later one like it: " + reason)
+}
+
+// logOnce logs a line, unless it has been logged before.
+func (r *Recorder) logOnce(line string) {
+	if _, alreadyLogged := r.loggedLines.LoadOrStore(line, true); !alreadyLogged {
+		r.opts.Log(line)
 	}
 }
 

@@ -65,7 +65,7 @@ func (r *idResolver) enqueue(lookup *idLookup) {
 		return
 	}
 	if !hasTokenizer {
-		r.recorder.logLostCall(noTokenCountsReason)
+		r.logLoss(lookup)
 	}
 
 	// A lookup that cannot run now, or does not fit into memory, is parked.
@@ -181,7 +181,7 @@ func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 		return false
 	}
 	if lookup.Vital && ids.lacksLength(lookup.PromptTokens, lookup.OutputTokens) {
-		r.logLoss()
+		r.logLoss(lookup)
 		return false
 	}
 
@@ -207,8 +207,12 @@ func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 
 // logLoss logs that a lookup left a call without its lengths, but only while the recorder forwards traffic. Later
 // losses appear in the [Result].
-func (r *idResolver) logLoss() {
-	if r.recorder.trafficCtx.Err() == nil && r.recorder.proxy != nil {
+func (r *idResolver) logLoss(lookup *idLookup) {
+	switch {
+	case r.recorder.trafficCtx.Err() != nil || r.recorder.proxy == nil:
+	case lookup.Cancelled: // says nothing about later calls
+		r.recorder.logOnce("the trace will lack a call that its client left before the server had sent the token counts")
+	default:
 		r.recorder.logLostCall(noTokenCountsReason)
 	}
 }

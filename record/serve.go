@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/reprise-sim/reprise/keepalive"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
@@ -36,7 +37,7 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	w.Header()["Date"], w.Header()["Content-Type"] = nil, nil
 
 	api := wire.APIOf(req.Method, req.URL.Path)
-	if wire.Unsupported(req.Method, req.URL.Path) {
+	if wire.Unsupported(req) {
 		api = wire.Completions // for the journal, which counts the call as lost
 	}
 	if api == "" {
@@ -67,7 +68,18 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	c.clientWatch.cancel = cancel
 	defer context.AfterFunc(req.Context(), c.clientWatch.noteDeparture)()
 	defer context.AfterFunc(r.trafficCtx, cancel)()
+
+	ctx, trip := keepalive.Follow(ctx, r.nowMs)
+	defer r.logResends(trip)
 	r.proxy.ServeHTTP(w, req.WithContext(ctx))
+}
+
+// logResends says once that the recorder has spared a client the error of a closed connection.
+func (r *Recorder) logResends(trip *keepalive.Trip) {
+	if len(trip.Dropped()) > 0 {
+		r.logOnce("the server closed a connection without a response, so the recorder sent the call again; " +
+			"the recorded times of such calls include the first attempt")
+	}
 }
 
 func (r *Recorder) forwardUnrecorded(w http.ResponseWriter, req *http.Request) {
@@ -152,7 +164,11 @@ func (r *Recorder) newProxy() *httputil.ReverseProxy {
 		BufferPool:    &copyBuffers,
 		ErrorLog:      log.New(io.Discard, "", 0), // aborted responses are in the journal
 		ModifyResponse: func(resp *http.Response) error {
-			if c := callFromContext(resp.Request.Context()); c != nil {
+			switch c := callFromContext(resp.Request.Context()); {
+			case c == nil:
+			case resp.StatusCode == http.StatusSwitchingProtocols:
+				c.endAtUpgrade()
+			default:
 				resp.Body = c.wrapResponse(resp)
 			}
 			return nil

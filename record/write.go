@@ -76,7 +76,7 @@ func (c *call) writeToJournal() {
 			}
 		}
 		if c.addedFields != nil && c.gatewayDropsChunks && !c.reply.HasIDs() {
-			c.recorder.logDroppedIDsOnce.Do(func() { c.recorder.opts.Log(dialect.LossyAdvice) })
+			c.recorder.logOnce(dialect.LossyAdvice)
 		}
 	}
 
@@ -103,7 +103,7 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 	case entry.Reason == journal.TooLarge:
 		return "it is too large; --max-call-mib raises the limit"
 	case entry.Reason == journal.Unsupported:
-		return c.path + " is not recorded; let the client call /v1/completions"
+		return c.unsupportedReason()
 	case entry.Reason == journal.Unreadable:
 		return "its response cannot be decoded"
 	case entry.Outcome != journal.Done:
@@ -114,6 +114,18 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 		return noTokenCountsReason
 	}
 	return ""
+}
+
+// unsupportedReason names the way in which a call passed unrecorded, and how to avoid it.
+func (c *call) unsupportedReason() string {
+	switch {
+	case c.status == http.StatusSwitchingProtocols:
+		return "a WebSocket to " + c.path + " is not recorded, and counts as one lost call however many it carries; " +
+			"let the agent use its HTTP transport"
+	case strings.HasSuffix(c.path, wire.CompactPath):
+		return c.path + " is not recorded; let the agent summarize its history with an ordinary call"
+	}
+	return c.path + " is not recorded; let the client call /v1/completions or /v1/chat/completions"
 }
 
 // lacksLength reports whether the prompt or the output has neither ids nor a count from the server.
@@ -196,7 +208,7 @@ func (c *call) outcome() (outcome, reason string) {
 	switch reply := c.reply; {
 	case c.panicked.Load():
 		return journal.Failed, journal.Fault
-	case wire.Unsupported(http.MethodPost, c.path):
+	case c.isUnsupported:
 		return journal.Failed, journal.Unsupported
 	case c.tooLarge:
 		return journal.Failed, journal.TooLarge

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -58,7 +59,25 @@ func APIOf(method, path string) API {
 // nativeAPIPaths are the endpoints that generate text in the native APIs of llama.cpp, SGLang, TGI and Ollama.
 var nativeAPIPaths = setOf("/completion", "/infill", "/generate", "/generate_stream", "/api/chat", "/api/generate")
 
-// Unsupported reports whether a request generates text in an API that is not recorded.
-func Unsupported(method, path string) bool {
-	return method == http.MethodPost && nativeAPIPaths[path]
+// CompactPath ends the endpoint at which OpenAI's Responses API shortens a history.
+const CompactPath = "/responses/compact"
+
+// unrecordedPathSuffixes end the other endpoints at which a model reads a prompt and writes: OpenAI's compaction,
+// Gemini's generateContent, Bedrock's Converse and Cohere's chat.
+var unrecordedPathSuffixes = []string{
+	CompactPath, ":generateContent", ":streamGenerateContent", "/converse", "/converse-stream", "/v2/chat",
+}
+
+// webSocketPathSuffixes end the endpoints at which OpenAI's Responses and Realtime APIs take calls over a WebSocket.
+var webSocketPathSuffixes = []string{"/responses", "/realtime"}
+
+// Unsupported reports whether a request generates text in a way that is not recorded.
+func Unsupported(req *http.Request) bool {
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(req.URL.Path, suffix) }
+	if strings.EqualFold(req.Header.Get("Upgrade"), "websocket") {
+		return slices.ContainsFunc(webSocketPathSuffixes, hasSuffix)
+	}
+
+	generatesText := nativeAPIPaths[req.URL.Path] || slices.ContainsFunc(unrecordedPathSuffixes, hasSuffix)
+	return req.Method == http.MethodPost && generatesText
 }
