@@ -19,6 +19,11 @@ func stopSignals() []os.Signal {
 	return []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
 }
 
+// survivePipeReader keeps the process alive if the reader of its output ends. Ctrl-C also ends a reader such as tee, and
+// the next remark must not end Reprise before its results are written. Unlike an ignored signal, a caught one is not
+// inherited by child processes.
+func survivePipeReader() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+
 // onInterrupt returns a context that the first stop signal cancels. A second signal aborts the
 // process, as does the first during preparation, when there are no results yet. stop removes the
 // handler.
@@ -46,6 +51,7 @@ func onSignals(parent context.Context, a *aborter, onSecond func()) (ctx context
 		if !a.isRunning.Load() {
 			a.exitNow()
 		}
+		survivePipeReader()
 		cancel()
 	}
 	go watchSignals(signals, done, onFirst, onSecond)

@@ -138,8 +138,7 @@ func (a *agentProcess) describe() string {
 // start starts the command. From then on, no signal that can be caught ends Reprise by itself.
 func (a *agentProcess) start() error {
 	signal.Notify(a.signals, append(stopSignals(), syscall.SIGQUIT)...)
-	// Ctrl-C also ends a reader such as tee, and the next remark must not end Reprise before the trace is written.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	survivePipeReader()
 
 	if err := withInitialUmask(a.command.Start); err != nil {
 		signal.Stop(a.signals)

@@ -4,10 +4,14 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -112,6 +116,24 @@ func TestASignalIsPassedOnAndTheTraceIsWritten(t *testing.T) {
 
 		recording.expectEnd(t, 128+int(sent.(syscall.Signal)), 1)
 	}
+}
+
+func TestARecorderWithoutACommandOutlivesTheReaderOfItsOutput(t *testing.T) {
+	recording := newShellRecording(t, "")
+	recording.Args = append(recording.Args[:slices.Index(recording.Args, "--")], "--listen", "127.0.0.1:0")
+	output := recording.startWithoutTerminal(t)
+	address := regexp.MustCompile(`http://[\d.:]+`).FindString(recording.awaitLine(t, "recording http"))
+	response, err := http.Post(address+"/v1/completions", "application/json", strings.NewReader(`{"prompt":"one"}`))
+	expect.NoError(t, err)
+	_, err = io.Copy(io.Discard, response.Body)
+	expect.NoError(t, errors.Join(err, response.Body.Close()))
+
+	expect.NoError(t, output.Close())
+	expect.NoError(t, recording.Process.Signal(os.Interrupt))
+
+	recording.expectEnd(t, 0, 1)
+	_, err = os.Stat(filepath.Join(recording.Dir, "t.jsonl.journal"))
+	expect.Equal(t, "the journal is gone", errors.Is(err, os.ErrNotExist), true)
 }
 
 func TestAnAgentThatIgnoresSIGTERMIsKilled(t *testing.T) {

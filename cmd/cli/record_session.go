@@ -95,6 +95,7 @@ func (s *recordSession) startRecorder() (err error) {
 	// A recording holds the agent's messages, so only its owner may read the files.
 	tightenUmask(0o077)
 	lowerGCPercent()
+	survivePipeReader()
 	s.recorder, err = record.New(s.opts)
 	if err != nil {
 		return fmt.Errorf("--out: %w", err)
