@@ -17,6 +17,10 @@ type Deployment struct {
 	InstancesAssumed bool `json:"instances_assumed,omitempty"`
 	// AssumedStartupMs is the time that an autoscaler's new instances take, unless the user has stated it.
 	AssumedStartupMs float64 `json:"assumed_startup_ms,omitempty"`
+	// MinInstances and MaxInstances are the bounds of an autoscaler. MaxInstances is 0 for a pool without one, and for a
+	// schedule or a Planner, whose limits are not those of one pool.
+	MinInstances int `json:"min_instances,omitempty"`
+	MaxInstances int `json:"max_instances,omitempty"`
 
 	TensorParallel        int    `json:"tensor_parallel_size"`
 	DataParallel          int    `json:"dp_size"`
