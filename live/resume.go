@@ -86,6 +86,7 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 
 		for _, t := range info.Traces {
 			byName["trace"] += t.Digest
+			byName["format of the trace"] += t.Format
 			byName["used rows of the trace"] += strconv.FormatInt(t.Used, 10)
 			if readingKnown {
 				byName["values in the trace's folders"] += strings.Join(t.Partitions, ", ")
