@@ -8,11 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ardanlabs/jinja"
 
-	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
 )
@@ -27,7 +28,7 @@ func (m *Model) openTemplate(dir, source string) error {
 	}
 	m.namedTokens = map[string]string{}
 	path := filepath.Join(dir, "tokenizer_config.json")
-	text, err := input.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
@@ -42,8 +43,10 @@ func (m *Model) openTemplate(dir, source string) error {
 	// The caller's source takes precedence over chat_template.jinja, and that file over tokenizer_config.json.
 	if source != "" {
 		path = ""
-	} else if file, err := input.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
+	} else if file, err := textfile.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
 		path, source = filepath.Join(dir, "chat_template.jinja"), string(file)
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return err
 	} else if len(config.Template) > 0 && json.Unmarshal(config.Template, &source) != nil {
 		return usererr.New("chat_template holds several templates, but only one can be used").At(path).
 			Remedy("Put the one to use into chat_template.jinja in the same folder.")
@@ -52,6 +55,11 @@ func (m *Model) openTemplate(dir, source string) error {
 		return nil
 	}
 
+	if !utf8.ValidString(source) {
+		return usererr.New("the chat template is not UTF-8 text").At(path).Remedy("Save the file as UTF-8.")
+	}
+
+	source = template.WithLineFeeds(source) // the digest must not depend on the line ends either
 	m.template, err = template.Compile(source)
 	if err != nil {
 		return usererr.New("the chat template cannot be read as Jinja (%w)", err).At(path)

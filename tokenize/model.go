@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
@@ -50,7 +50,7 @@ func Open(dir string) (*Model, error) { return OpenWithTemplate(dir, "") }
 func OpenWithTemplate(dir, source string) (*Model, error) {
 	dir = hub.TokenizerFolder(dir)
 	path := filepath.Join(dir, "tokenizer.json")
-	text, err := input.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, usererr.New("%s does not exist", path).Wrap(err).
 			Remedy("Name the local folder that holds the model's tokenizer.json, or a model in your Hugging Face cache. Nothing is downloaded.")

@@ -29,9 +29,14 @@ func (t *tag) isStatement() bool {
 	return t.open[1] == '%' && !strings.HasPrefix(strings.TrimSpace(t.body), "raw")
 }
 
+// WithLineFeeds turns CRLF and CR into LF, as the lexer of Jinja2 does with a template's source.
+func WithLineFeeds(source string) string {
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(source)
+}
+
 // Compile parses a template.
 func Compile(source string) (t *Template, err error) {
-	head, tags := scanTags(source)
+	head, tags := scanTags(WithLineFeeds(source))
 	line := 1 + strings.Count(head, "\n")
 	defer func() {
 		if cause := recover(); cause != nil {
