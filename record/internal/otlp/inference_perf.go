@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -78,13 +78,8 @@ func (p *inferencePerfSpan) toSpan() (Span, error) {
 
 // parseDateNs converts an ISO 8601 date to Unix ns. The default time zone is UTC.
 func parseDateNs(field, date string) (uint64, error) {
-	for _, layout := range []string{
-		time.RFC3339Nano, "2006-01-02T15:04:05.999999999",
-		"2006-01-02 15:04:05.999999999", "2006-01-02 15:04:05.999999999Z07:00",
-	} {
-		if parsed, err := time.Parse(layout, date); err == nil && parsed.Year() >= 1970 && parsed.Year() < 2262 {
-			return uint64(parsed.UnixNano()), nil
-		}
+	if parsed, ok := table.Date(date, table.UnknownOrder); ok && parsed.Year() >= 1970 && parsed.Year() < 2262 {
+		return uint64(parsed.UnixNano()), nil
 	}
 	return 0, usererr.Invalid(field, date, "a date such as 2026-02-25T10:00:00.5Z")
 }

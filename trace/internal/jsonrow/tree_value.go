@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -281,14 +281,11 @@ func (v Value) checkTime(ms float64, want string) float64 {
 	return ms
 }
 
-// Date returns an ISO 8601 time in ms since 1970. A time without a zone is UTC.
+// Date returns a date with a time of day, in ms since 1970. A time without a zone is UTC.
 func (v Value) Date() float64 {
-	text, ms := strings.Replace(v.Text(), " ", "T", 1), math.NaN()
-	for _, layout := range [...]string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04:05Z0700"} {
-		if t, err := time.Parse(layout, text); err == nil {
-			ms = float64(t.UnixMicro()) / 1e3
-			break
-		}
+	ms := math.NaN()
+	if date, ok := table.Date(v.Text(), table.UnknownOrder); ok {
+		ms = float64(date.UnixMicro()) / 1e3
 	}
 	return v.checkTime(ms, "an ISO 8601 time such as 2026-06-01T05:40:20.151Z")
 }
