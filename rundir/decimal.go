@@ -39,7 +39,7 @@ var powersOfTen = [...]uint64{
 	1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18,
 }
 
-// appendFraction gives the text of [strconv.AppendFloat], in a third of its time, for a number between
+// appendFraction gives the text of [strconv.AppendFloat], in about half its time, for a number between
 // 2^-7 and 2^52 that is not whole. Nearly all times are such numbers.
 //
 // It scales the fraction by the first power of ten that makes the distance between floats exceed 1.
