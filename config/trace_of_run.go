@@ -46,6 +46,11 @@ func TraceOfRun(path string, paths []string) (*Trace, error) {
 		settings.Rows = formats.RowsLogged // affects only request logs
 	}
 
+	// Up to version 0.18.0, rows with messages were a chat data set even if each was one request.
+	if len(info.Traces) == 1 && info.Traces[0].Format == "chat" && settings.Format == formats.Auto {
+		settings.Format = info.Traces[0].Format
+	}
+
 	settings.storedTraces = info.Traces
 	for i := range settings.Path {
 		settings.Path[i] = relativeTo(dir, settings.Path[i])

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
@@ -104,6 +105,9 @@ func (rr *RequestReader) Next(record *Record) error {
 		if want := parseCell(rr.csv.Header, cells[i], c.fieldPointer(record)); want != "" {
 			return rr.cellError(i, c.name, string(cells[i]), want)
 		}
+		if HoldsNames(c.name) && !utf8.Valid(cells[i]) {
+			return rr.csv.NotUTF8(i, cells[i])
+		}
 		if c.name == "bucket" {
 			record.Bucket = int32(slices.Index(rr.buckets, record.BucketName))
 			if record.Bucket < 0 && record.BucketName != "" {
@@ -130,6 +134,11 @@ func (rr *RequestReader) Next(record *Record) error {
 	return nil
 }
 
+// HoldsNames reports whether a column of a run's tables holds names that are shown, and so must be UTF-8.
+func HoldsNames(column string) bool {
+	return column == "class" || column == "adapter" || column == "bucket"
+}
+
 func (rr *RequestReader) cellError(i int, field, value, want string) error {
 	return &CellError{rr.fileName, rr.csv.LineOf(i), field, value, want}
 }
@@ -152,7 +161,7 @@ func parseCell(header *table.Header, cell []byte, field any) (want string) {
 		}
 		return parseInt(header, cell, (*int32)(v))
 	case *string:
-		*v = table.UnescapeFormula(string(textfile.ToUTF8(cell)))
+		*v = table.UnescapeFormula(textfile.EscapeNonUTF8(string(cell)))
 	case *metrics.Status:
 		var ok bool
 		*v, ok = metrics.ParseStatus(strings.ToLower(strings.TrimSpace(string(cell))))

@@ -191,6 +191,10 @@ func (f *fitFlags) loadServerConfig(
 	if checkOf(cmd) != nil {
 		return nil, pace, f.endCheck(cmd, base, pace, paths)
 	}
+
+	logs := base.Written().Trace
+	logs.Path = paths
+	protectTextOfLog(&logs)
 	return base, pace, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -18,6 +19,20 @@ import (
 func inheritFromArguments(cmd *cobra.Command, args []string) {
 	traces, _ := cmd.Flags().GetStringArray("trace") // most commands have no such flag
 	inheritPermissions(slices.Concat(args, traces)...)
+}
+
+// inheritFromTrace applies [inheritPermissions] and [protectTextOfLog] to a configured trace.
+func inheritFromTrace(settings *config.Trace) {
+	inheritPermissions(settings.Path...)
+	protectTextOfLog(settings)
+}
+
+// protectTextOfLog makes all new files private if the messages of a request log are read. Like a recording, such a log
+// has real users' prompts, but its exporter has not made it private.
+func protectTextOfLog(settings *config.Trace) {
+	if settings.MayReadTextOfLog() {
+		tightenUmask(0o077)
+	}
 }
 
 // inheritPermissions denies the group, or others, access to all new files if they cannot read one of the

@@ -87,6 +87,7 @@ func (f *traceFlags) settingsFor(cmd *cobra.Command, paths []string) (config.Tra
 	if cmd.Flags().Changed("block-size") {
 		s.BlockSize = &f.blockSize
 	}
+	protectTextOfLog(&s)
 	return s, withFlagNames(cmd.Flags(), s.Validate())
 }
 

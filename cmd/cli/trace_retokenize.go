@@ -31,8 +31,9 @@ func newTraceRetokenize() *cobra.Command {
 		Long: `Write the messages and tool results of a trace in another model's tokens, so that this
 model can replay what another one did. Turns, tools, dependencies and times stay.
 
-The trace needs text: a recording, a trajectory or a chat log. A report lists the source
-and target tokens of each task; it goes to standard error if the trace goes to standard output.`,
+The trace needs text: a recording, a trajectory, a chat log or a request log with messages.
+A report lists the source and target tokens of each task; it goes to standard error if the
+trace goes to standard output.`,
 		Example: `  reprise trace retokenize examples/conversations.jsonl --tokenizer examples/tokenizer --out small.jsonl`,
 		Args:    requireFiles,
 		RunE:    f.run,
@@ -73,12 +74,13 @@ func (f *retokenizeFlags) validate() error {
 }
 
 func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokenize.Result, error) {
-	// Here --tokenizer is that of the target model, so the source is read without it.
-	in := f.in
-	in.settings.Tokenizer = ""
-	source, err := in.open(cmd, paths)
+	settings, err := f.in.settingsFor(cmd, paths)
 	if err != nil {
 		return nil, err
+	}
+	source, err := settings.OpenForTokenizer()
+	if err != nil {
+		return nil, withFlagNames(cmd.Flags(), err)
 	}
 
 	day := retokenize.TemplateDate(f.date, source.Header().Date, time.Now().Format(time.DateOnly))

@@ -9,6 +9,7 @@ import (
 
 	yaml "github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
@@ -32,8 +33,8 @@ type Document struct {
 func Parse(name string, text []byte) (*Document, error) {
 	doc := &Document{source: valueSource{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
-	if !utf8.Valid(text) {
-		return nil, newProblem(name, "",
+	if line := firstNonUTF8Line(text); line > 0 {
+		return nil, newProblem(fmt.Sprintf("%s:%d", name, line), "",
 			usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
 	}
 
@@ -224,4 +225,18 @@ func (s *valueSource) syntaxProblem(err error) *Problem {
 			"Indent the keys of a section alike, write each as KEY: VALUE, and close each bracket and quote.")
 	}
 	return newProblem(s.tokenLocation(e.GetToken()), "", message)
+}
+
+// firstNonUTF8Line returns the first line that has bytes other than UTF-8 outside a comment, or 0.
+func firstNonUTF8Line(text []byte) int {
+	if utf8.Valid(text) {
+		return 0
+	}
+
+	for _, t := range lexer.Tokenize(string(text)) {
+		if t.Type != token.CommentType && strings.ContainsRune(t.Value, utf8.RuneError) {
+			return t.Position.Line
+		}
+	}
+	return 0
 }

@@ -243,9 +243,16 @@ func TestByteOrderMarkIsSkipped(t *testing.T) {
 
 func TestTextThatIsNotUTF8IsRefused(t *testing.T) {
 	for _, text := range []string{"\xff\xfef\x00l\x00", "name: caf\xe9"} {
-		if _, err := readHouse(text); err == nil || !strings.Contains(err.Error(), "house.yaml: the configuration is not UTF-8") {
+		if _, err := readHouse(text); err == nil || !strings.Contains(err.Error(), "house.yaml:1: the configuration is not UTF-8") {
 			t.Errorf("%q: %v", text, err)
 		}
+	}
+}
+
+func TestACommentNeedNotBeUTF8(t *testing.T) {
+	h, err := readHouse("# Gr\xf6\xdfe\nfloors: 3 # H\xf6he\n")
+	if err != nil || h.Floors != 3 {
+		t.Fatal(h, err)
 	}
 }
 

@@ -173,6 +173,10 @@ func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadi
 		}
 	}
 
+	if fields.messageRows() == sheet.RequestsWithoutCounts {
+		return requestsWithoutCountsError(file)
+	}
+
 	if rowOfNumbers.Match(head) {
 		return usererr.New("the table has no line of column names above its rows").At(file).
 			Advise("trace.column",
@@ -202,6 +206,17 @@ func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadi
 			Remedy("A CSV file with the columns timestamp, input_tokens and output_tokens will do.")
 	}
 	return message.Remedy(listFormatsRemedy)
+}
+
+// requestsWithoutCountsError refuses rows whose messages await an answer. As a chat data set, they would lose each
+// row's own request, and count every earlier answer again.
+func requestsWithoutCountsError(file string) *usererr.Error {
+	return usererr.New("each row holds the messages of one request, but neither its answer nor its token counts").At(file).
+		Remedy("Add prompt_tokens and completion_tokens to each row.").
+		Advise("trace.column", "If the rows have them under other names, add --column input=FIELD --column output=FIELD.").
+		Advise("trace.format", "If the rows have no timestamp, or one in ms, you can also add "+
+			"--format aiperf --tokenizer DIR --output-tokens N.").
+		Advise("trace.format", "If each row is a finished conversation, add --format chat.")
 }
 
 var (

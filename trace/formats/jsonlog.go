@@ -3,10 +3,12 @@ package formats
 import (
 	"bytes"
 	"errors"
+	"os"
 	"slices"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/tracefolder"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
@@ -57,7 +59,7 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 		if !isLog && len(head) > 0 {
 			return false
 		}
-		needed = needed || (hasLogFields && o.Rows != RowsPlain)
+		needed = needed || (hasLogFields && o.Rows != RowsPlain) || (o.ReadsText && sheet.SniffText(head))
 	}
 	return needed
 }
@@ -133,3 +135,27 @@ var (
 	confirmLogAdvice = advice.On("trace.format",
 		" (--format json-log confirms this, and --format mooncake makes them wait)")
 )
+
+// MayBeRequestLog reports whether [Open] may read the files as a request log. It looks only at their first rows. A pipe
+// can be read only once, so it always counts.
+func MayBeRequestLog(paths []string, o Options) bool {
+	files, _, _ := tracefolder.Expand(paths) // Open reports the error
+	for _, path := range files {
+		if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
+			return true
+		}
+
+		inputs, err := trace.OpenInputs(path)
+		if err != nil {
+			continue
+		}
+		format, err := chooseFormat(inputs, o.Format)
+		if o.columnsImplyLog(format, err) {
+			return true
+		}
+		if err == nil && (format.acceptedOptions == logOptions || (format.Name == mooncake.Name && o.readsAsLog(inputs))) {
+			return true
+		}
+	}
+	return false
+}

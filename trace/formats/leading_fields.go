@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 // leadingFields holds the field names at the start of a JSON file. One pass collects them for all formats. It
@@ -17,10 +19,17 @@ type leadingFields struct {
 	topLevel map[string]string
 	nested   map[string]string
 	head     []byte
+
+	messageRows func() sheet.MessageRows // judges the rows by their values, on its first call
 }
 
 func scanLeadingFields(head []byte) *leadingFields {
-	fields := &leadingFields{map[string]string{}, map[string]string{}, head}
+	fields := &leadingFields{
+		topLevel:    map[string]string{},
+		nested:      map[string]string{},
+		head:        head,
+		messageRows: sync.OnceValue(func() sheet.MessageRows { return sheet.SniffMessages(head) }),
+	}
 	if !bytes.Contains(head, []byte("{")) {
 		return fields
 	}

@@ -59,6 +59,7 @@ func (o Options) forLog() sheet.Options {
 		ClassColumn:  o.ClassColumn,
 		Columns:      o.Columns,
 		TimeUnit:     o.TimeUnit,
+		ReadsText:    o.ReadsText,
 		Plain:        o.Rows == RowsPlain,
 		Logged:       o.Rows == RowsLogged,
 		KeepLookups:  o.KeepLookups,

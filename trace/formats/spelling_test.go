@@ -118,7 +118,7 @@ func (s randomSpeller) encodeFile(text string) []byte {
 		unicode.UTF8,
 		unicode.UTF8BOM,
 		unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-		unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+		unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	}).Draw(s.T, "encoding")
 	stored, _ := e.NewEncoder().Bytes([]byte(text))
 	return stored

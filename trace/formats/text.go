@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readers/batch"
 	"github.com/reprise-sim/reprise/trace/internal/readers/chat"
 	"github.com/reprise-sim/reprise/trace/internal/readers/trajectory"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 // Formats with messages in place of token counts. In the patterns of [leadingFields.has], "a|b" is either field, and
@@ -23,7 +24,8 @@ func init() {
 		matchFields: func(fields *leadingFields) bool {
 			return fields.has("history|trajectory", ".role|.observation") &&
 				!fields.has("messages") &&
-				!hasTokenCounts(fields)
+				!hasTokenCounts(fields) &&
+				fields.messageRows() != sheet.LoggedRequests
 		},
 	}, trajectory.OpenSWEAgent)
 
@@ -44,7 +46,7 @@ func init() {
 		matchFields: func(fields *leadingFields) bool {
 			isConversation := fields.has("messages|conversations|conversation", ".role|.from") && !hasTokenCounts(fields)
 			isBareList := len(fields.topLevel) == 0 && fields.has(".role", ".content")
-			return isConversation || isBareList
+			return (isConversation && fields.messageRows() == sheet.Conversations) || isBareList
 		},
 	}, chat.Open)
 
@@ -62,7 +64,7 @@ func init() {
 		matchFields: func(fields *leadingFields) bool {
 			isMultiTurn := fields.has("turns", ".text|.texts|.messages")
 			isSingleTurn := fields.has("text_input") || fields.has("messages|text|texts", "output_length|message_mode")
-			isPayload := fields.has("payload", ".messages")
+			isPayload := fields.has("payload", ".messages") && fields.messageRows() != sheet.LoggedRequests
 			return !hasTokenCounts(fields) && (isMultiTurn || isSingleTurn || isPayload)
 		},
 	}, aiperf.Open)

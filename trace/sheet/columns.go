@@ -65,6 +65,7 @@ type columnSet struct {
 	partColumns           [numRoles][]int // the columns that add up to a role; nil if one column has the total
 	cachedParts           []int           // the part columns that hold cached tokens
 	inputField            usage.Field
+	text                  textColumns
 	measures              *measureColumns // nil without measured times and outcomes
 
 	suspectColumns     []suspectColumn
@@ -164,6 +165,7 @@ func (c *columnSet) resolveColumns() {
 		c.findArrival()
 	}
 	c.findMeanings()
+	c.findTextColumns()
 
 	// Splitters fill only the JSON cells that may be needed: those of the columns that are read, may be read later, or
 	// are in suspectColumns.
@@ -338,7 +340,7 @@ func (c *columnSet) joinNames(separator string) string {
 }
 
 func (c *columnSet) describeColumns() string {
-	return "The file has these columns: " + c.joinNames(", ") + "."
+	return human.Join(" ", "The file has these columns: "+c.joinNames(", ")+".", c.encodingHint())
 }
 
 // Sniff reports whether head, the start of a file, is a table that names two of

@@ -75,6 +75,7 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 				" at another time, and both count (exports that overlap need the same clock and time zone)")
 	}
 	r.stats.addNotes(report)
+	format.noteUnusedText(&r.stats, report)
 
 	header.Reading = format.reading()
 	report.Failed = format.failedNodes()

@@ -30,12 +30,8 @@ func isEndTimeKey(key string) bool {
 
 // isWallClock reports whether a cell is a date or a Unix time.
 func (c *columnSet) isWallClock(cell string, column int) bool {
-	if number, ok := c.numberSyntax(column).Number(cell); ok {
-		return slices.ContainsFunc(unixUnits, func(u *timeUnit) bool { return trace.IsUnixMs(number * u.ms) })
-	}
-	_, ok := table.Date(cell, table.DayFirst)
-	_, okByMonth := table.Date(cell, table.MonthFirst)
-	return ok || okByMonth
+	return !math.IsNaN(c.wallClockMs(cell, column, table.DayFirst)) ||
+		!math.IsNaN(c.wallClockMs(cell, column, table.MonthFirst))
 }
 
 // findElapsed returns the column request_time if it holds durations, or else -1. The column holds durations if another

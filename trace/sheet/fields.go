@@ -34,6 +34,8 @@ type jsonField struct {
 
 	isWanted, hasWantedMember bool // its own value is read; the value of a field inside it is read
 
+	holdsText bool // its cell has its whole value, even if that is an object
+
 	// malformedLine is the first line on which the field's text starts like an object but does not parse, or 0. A line
 	// whose text mentions token counts is preferred.
 	malformedLine      int32
@@ -115,20 +117,28 @@ func (c *columnSet) readObject(scanner *jsonrow.Scanner, parent *jsonField, inTe
 
 		descends := field.depth < maxJSONDepth &&
 			(state.discoversFields || state.fillsAllCells || field.hasWantedMember)
+		fillsCell := field.column >= 0 && (field.isWanted || state.fillsAllCells) && state.cells[field.column] == ""
 		if descends && scanner.AtObject() {
 			if state.discoversFields && !field.isObject {
 				field.isObject = true
 				c.objectColumns[field.column] = true
 			}
+
+			fromObject := scanner.Rest()
 			c.readObject(scanner, field, inText, state)
+			if fillsCell && field.holdsText {
+				state.cells[field.column] = string(fromObject[:len(fromObject)-len(scanner.Rest())])
+			}
 			continue
 		}
 
 		// A string that starts with a brace may itself hold an object.
 		raw := scanner.Raw()
-		if descends && bytes.HasPrefix(raw, []byte(`"{`)) {
+		holdsObject := descends && bytes.HasPrefix(raw, []byte(`"{`))
+		if holdsObject {
 			c.readEmbeddedObject(cellOf(raw), field, state)
-		} else if field.column >= 0 && (field.isWanted || state.fillsAllCells) && state.cells[field.column] == "" {
+		}
+		if fillsCell && (!holdsObject || field.holdsText) {
 			state.cells[field.column] = cellOf(raw)
 		}
 	}
@@ -162,7 +172,7 @@ func (c *columnSet) readEmbeddedObject(text string, field *jsonField, state *row
 
 	state.textBufs[field.depth] = append(state.textBufs[field.depth][:0], text...)
 	if read(state.textBufs[field.depth]) ||
-		read(fromPython(textfile.ToUTF8(state.textBufs[field.depth]))) ||
+		read(fromPython([]byte(textfile.EscapeNonUTF8(text)))) ||
 		!state.discoversFields ||
 		field.malformedHasCounts {
 		return

@@ -159,6 +159,8 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 		}
 	}
 
+	f.reassignStamps(measures, rows)
+
 	// Drop the columns of times that cannot be read, or that usually lie before the arrival.
 	endColumns := slices.Clone(measures.columns[measureEnd])
 	for _, measure := range []measureKind{measureFirstToken, measureEnd} {
@@ -287,6 +289,10 @@ func (f *fileLayout) findUnits(measures *measureColumns, rows [][]string) {
 
 // msSinceArrival returns the ms from a row's arrival to the time in a column, or NaN.
 func (f *fileLayout) msSinceArrival(cells []string, column int, order table.DateOrder) float64 {
+	if slices.Contains(f.stampColumns, column) {
+		return f.wallClockMs(cells[column], column, order) - f.arrivalClockMs(cells, order)
+	}
+
 	if !f.clock.isDate {
 		from, _, _ := f.parseNumericTime(f.timeText(cells))
 		to, clock, ok := f.parseNumericTime(cells[column])
@@ -369,7 +375,8 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 
 	result.finish = measures.finishReason(r.cells)
 	if measures.has(measureInstance) && !slices.Contains(nullSpellings, r.cells[measures.columns[measureInstance][0]]) {
-		result.instance = slab.Text(textfile.ToUTF8([]byte(lastUpstream(r.cells[measures.columns[measureInstance][0]]))))
+		instance := lastUpstream(r.cells[measures.columns[measureInstance][0]])
+		result.instance = slab.Text([]byte(textfile.EscapeNonUTF8(instance)))
 	}
 }
 
@@ -418,6 +425,8 @@ func (m *measureColumns) usedColumns() (columns []int) {
 
 // noteMeasures says which columns hold the measured times, and which units were assumed.
 func (f *fileLayout) noteMeasures(report *trace.Report) {
+	f.noteStrayStamps(report)
+
 	m := f.measures
 	if m == nil || !m.isTimed() {
 		return
@@ -432,6 +441,9 @@ func (f *fileLayout) noteMeasures(report *trace.Report) {
 		name := human.Printable(f.Names[m.columns[measure][0]])
 		if slices.Contains(m.withGuessedUnit, measure) {
 			name += fmt.Sprintf(" (without a unit: read as %s)", m.units[measure].names[0])
+		}
+		if slices.Contains(f.stampColumns, m.columns[measure][0]) {
+			name += " (read as points in time, not as durations)"
 		}
 		names = append(names, name)
 	}

@@ -34,6 +34,7 @@ func WithTimes(base trace.Trace, inputs []*trace.Input, options Options) (trace.
 	options.Sharing = SharingNone
 	options.Milliseconds = true
 	options.timesOnly = true
+	options.ReadsText = false
 	timedTrace := &tasks.Derived{Head: base.Header(), Counts: *base.Report()}
 	rows, err := readTimes(inputs, options, &timedTrace.Counts)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/token"
@@ -45,6 +44,7 @@ type logRow struct {
 	overlap        usageOverlap
 	images         rowImages
 	blockIDs       []uint64
+	text           *rowText // nil during validation, and unless the options ask for it
 	// addedCached and addedReasoning are set if such tokens were added to the counts, because the provider counts them
 	// separately. reasoningFromTotal is set if the reasoning tokens were derived from the row's total.
 	addedCached, addedReasoning, reasoningFromTotal bool
@@ -56,6 +56,8 @@ type rowReader struct {
 	rowSplitter
 	borrowState
 	idBuf      []byte
+	textBuf    []byte
+	textTree   jsonrow.Tree
 	sumsByFile map[*trace.Input]*fileSums
 	seenIDs    map[uint64]bool // hashes of the request ids, during validation
 	stats      logStats
@@ -125,7 +127,7 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	row.timeMs = trace.Untimed()
 	row.hasTotalLabel = table.IsTotal(file.cellsInRow(cells))
 	if r.format.keepIDs && file.resultIDColumn >= 0 && !table.IsRounded(cells[file.resultIDColumn]) {
-		row.id = trace.CurrentID(cellAsName(cells[file.resultIDColumn], slab))
+		row.id = trace.CurrentID(cellAsID(cells[file.resultIDColumn], slab))
 	}
 	if file.hasMeaning(colModel) {
 		row.model = cellAsName(file.cellFor(colModel, cells), slab)
@@ -135,6 +137,9 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	}
 	if file.classColumn >= 0 && !slices.Contains(nullClassSpellings, cells[file.classColumn]) {
 		row.class = cellAsName(cells[file.classColumn], slab)
+	}
+	if err := file.checkNames(row, line); err != nil {
+		return err
 	}
 
 	// A bad time is an error only in a call's row. A row of totals or a span of another kind is left out instead.
@@ -159,19 +164,21 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 		r.noteUnknownCacheStatus(file)
 	}
 	r.readServingResult(file, row, slab)
-	if err := r.readIdentity(file, row, slab); err != nil || !file.hasMeaning(colBlockIDs) {
+	if err := r.readIdentity(file, row, slab); err != nil {
 		return err
 	}
-	return r.readBlockIDs(file, row)
+
+	if r.format.options.ReadsText && r.format.isValidated {
+		row.text = new(r.readText(file, row))
+	}
+	if file.hasMeaning(colBlockIDs) {
+		return r.readBlockIDs(file, row)
+	}
+	return nil
 }
 
 // reasonRowOfTotals is the reason for leaving out the last row of a spreadsheet.
 const reasonRowOfTotals = "a row of totals"
-
-// cellAsName copies a cell into the slab as UTF-8, without a spreadsheet's formula escape.
-func cellAsName(cell string, slab *trace.Slab) string {
-	return table.UnescapeFormula(slab.Text(textfile.ToUTF8([]byte(cell))))
-}
 
 // readCall reads a row's counts, and leaves it out if they are not those of a call.
 func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
@@ -214,7 +221,7 @@ func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
 // readIdentity reads a row's session, priority and ids. It leaves out a row that is a duplicate or not a request.
 func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab) error {
 	if file.hasMeaning(colSession) {
-		row.session = cellAsName(file.cellFor(colSession, r.cells), slab)
+		row.session = cellAsID(file.cellFor(colSession, r.cells), slab)
 		if table.IsRounded(row.session) {
 			return row.place.Fault(file.meaningColumnName(colSession), quoteCell(row.session), table.WantDigits).
 				Worded(table.RoundedNumber(row.session))
@@ -331,6 +338,10 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 		r.stats.ticks.add(r.file, r.clockMs(row))
 	}
 
+	if r.format.textStats != nil {
+		r.format.textStats.add(row.text)
+	}
+
 	r.collectOrBorrowLengths(row)
 	if row.modelRuns == nil {
 		r.fillNode(row, task.ID, &task.Nodes[0], slab)
@@ -383,6 +394,7 @@ func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *tra
 
 	r.format.attachNames(row, node, slab)
 	row.images.attach(node, slab)
+	row.text.attach(node, slab)
 	if r.format.tokensPerBlockID > 0 {
 		node.Input = r.promptOfBlockIDs(row, id)
 	}

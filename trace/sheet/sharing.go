@@ -39,7 +39,10 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 		turnsBySession:     countDuplicates(s.sessionHashes),
 		fillsGaps:          options.fillsGaps(),
 	}
-	if options.readsBlockIDs() { // nothing needs to be inferred
+	if options.ReadsText {
+		report.Summary = "shared prefixes from the logged text"
+	}
+	if options.readsBlockIDs() || options.ReadsText { // nothing needs to be inferred
 		rules.sharingSource = SharingNone
 		return rules, nil
 	}

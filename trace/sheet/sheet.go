@@ -59,6 +59,9 @@ type fileLayout struct {
 
 	suggestedTimeFlag string // the flag that would name a column of times, if the file has none
 
+	// Columns that are named like durations but hold wall-clock times: those that are read, and those that are not.
+	stampColumns, strayStampColumns []int
+
 	hasRows           bool  // validation has read a complete row
 	tornLineCandidate int32 // the last line that validation has read, if it is cut off (torn)
 	tornLine          int32 // the line that is left out as torn
@@ -100,6 +103,9 @@ type logFormat struct {
 	lenders            lenderPool
 	lookups            lookupFilter
 
+	textStats     *textStats // nil except during the pass that checks the text
+	hasUnusedText bool       // some file has whole messages, but the options do not ask for them
+
 	tokensPerBlockID int // 0 unless the rows' own block ids are read
 	filler           gapFiller
 	failures         []failedRequest
@@ -108,6 +114,10 @@ type logFormat struct {
 
 // newFormat reads the start of each file.
 func newFormat(inputs []*trace.Input, o Options) (*logFormat, error) {
+	if err := o.validateTextOptions(); err != nil {
+		return nil, err
+	}
+
 	f := &logFormat{
 		options: o,
 		inputs:  inputs,
@@ -147,6 +157,10 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		f.name, file.lastHeaderLine = JSONName, 0
 	}
 
+	if err := file.checkHeaderEncoding(); err != nil {
+		return err
+	}
+
 	// A field that the user named may still appear in a later row, so checkOptions repeats this check after validation.
 	if err := file.validateUserColumns(func(string) bool { return true }); err != nil {
 		return err
@@ -170,6 +184,10 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		file.suggestedTimeFlag = columns.suggestFlags(head)
 	}
 	columns.measures = file.findMeasures(head)
+	if !f.options.ReadsText && !f.hasUnusedText {
+		text := columns.firstText(head)
+		f.hasUnusedText = text != "" && explainDamage([]byte(text)) == nil
+	}
 
 	// In a file with JSON, a later row may have what an option needs, so only other files are checked now.
 	if len(columns.jsonFields) == 0 && !bytes.Contains(head, []byte("{")) {
@@ -248,6 +266,9 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 
 		f.isValidated = true
 		f.pendingLenders = nil
+		if err := f.checkText(rows); err != nil {
+			return nil, err
+		}
 		return f.fillGaps(rows)
 	}
 }

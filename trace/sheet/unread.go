@@ -33,6 +33,7 @@ func (c *columnSet) isPromising(name string) bool {
 	measure, measureRank, _ := measureOf(key)
 	isOutcome := measureRank >= 0 && measure >= measureInstance
 	return rank >= 0 || isOutcome || isRoleKey(key) || c.exporter.knowsKey(key) || c.options.namesColumn(name) ||
+		(c.options.ReadsText && isTextKey(key)) ||
 		readerkit.GuessFieldKind(name) != readerkit.LikeNothing
 }
 
@@ -53,6 +54,7 @@ func (c *columnSet) watchIfSuspect(column int) {
 	case kind == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):
 	case hasMeaning && (c.hasMeaning(m) || c.isUserNamed(meaningSettingKeys[m]) || sharingChosen):
 	case kind == readerkit.LikeCached && c.options.readsBlockIDs():
+	case (kind == readerkit.LikeCached || kind == readerkit.LikeBlockIDs) && c.options.ReadsText:
 	case c.origins[column] == inPath && !hasMeaning:
 	case matchesKey(c.exporter.misleadingKeys, key) || matchesKey(c.exporter.redundantKeys, key):
 	// The column is read, or another column is read in its place.
@@ -92,7 +94,8 @@ func (c *columnSet) inspectUnreadCells(cells []string) {
 func (c *columnSet) usedColumns() []int {
 	return slices.Concat(
 		slices.Concat(c.byRole[:]...), slices.Concat(c.byMeaning[:]...), slices.Concat(c.partColumns[:]...),
-		[]int{c.dateColumn, c.resultIDColumn, c.classColumn, c.spanIDColumn}, c.measures.usedColumns())
+		[]int{c.dateColumn, c.resultIDColumn, c.classColumn, c.spanIDColumn}, c.measures.usedColumns(),
+		c.readTextColumns())
 }
 
 // unreadNames lists the columns and fields that were not read. If nothing in an object is read, the object is listed
@@ -109,6 +112,10 @@ func (f *fileLayout) unreadNames(hasAdapters bool) (names []string) {
 	// unreadIn returns the unread names in a field, and whether anything in it is read.
 	var unreadIn func(field *jsonField) (unread []string, isRead bool)
 	unreadIn = func(field *jsonField) (unread []string, isRead bool) {
+		if slices.Contains(f.readTextColumns(), field.column) {
+			return nil, true
+		}
+
 		isRead = field.column >= 0 && slices.Contains(used, field.column)
 		for _, key := range slices.Sorted(maps.Keys(field.members)) {
 			more, holdsRead := unreadIn(field.members[key])

@@ -37,6 +37,7 @@ type Columns struct {
 	Priority   string `yaml:"priority,omitempty" json:"priority,omitempty" doc:"priority of the request, as the server was given it"`
 	Adapter    string `yaml:"adapter,omitempty" json:"adapter,omitempty" doc:"name of the LoRA adapter"`
 	BlockIDs   string `yaml:"block_ids,omitempty" json:"block_ids,omitempty" doc:"list of the ids or hashes of the prompt's blocks"`
+	Messages   string `yaml:"messages,omitempty" json:"messages,omitempty" doc:"list of the request's messages, or its whole body, for the tokenizer"`
 }
 
 // NoColumn, as a name in [Columns], says that a log lacks the property, even if a column has a known name for it.
@@ -67,6 +68,7 @@ func (c Columns) settings() []columnSetting {
 		{"priority", c.Priority},
 		{"adapter", c.Adapter},
 		{"block_ids", c.BlockIDs},
+		{messagesSettingKey, c.Messages},
 	}
 }
 
@@ -201,6 +203,9 @@ func (f *fileLayout) unknownColumnError(field, name string) *setting.Error {
 	message := usererr.New("%s names the column %q, which %s does not have",
 		usererr.This, name, f.headerPlace.File.Name()).
 		Remedy("Use one of its columns: %s", f.nameList())
+	if hint := f.encodingHint(); hint != "" {
+		message = message.Remedy("%s", hint)
+	}
 	return invalid.Setting(field, name, message)
 }
 

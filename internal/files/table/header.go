@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -26,8 +27,9 @@ type Header struct {
 	Keys      []string // the [Key] of each name
 	Units     []string // the [Key] of each cell in a row of units; nil without one
 
-	hasFractions []bool // by column: some number clearly has a decimal mark
-	isZeroPadded []bool // by column: whole numbers have three decimals, as in 52.000
+	unitCells    []string // the row of units as written
+	hasFractions []bool   // by column: some number clearly has a decimal mark
+	isZeroPadded []bool   // by column: whole numbers have three decimals, as in 52.000
 }
 
 // maxPreamble limits the records above the header, excluding comments.
@@ -35,16 +37,23 @@ const maxPreamble = 50
 
 // Key reduces a column name to lower-case letters and digits, so that "Time (ms)",
 // "timeMs" and "time_ms" are the same.
+//
+// Bytes that are not UTF-8 count as an unknown letter at the start of a name, so that 用户ID in GBK is not the column id.
+// Elsewhere they are dropped. A known name with such a unit is thus still found, and [Header.CheckEncoding] refuses it.
 func Key(name string) string {
+	hasBegun := false
 	return strings.Map(func(r rune) rune {
 		r = unicode.ToLower(r)
-		switch {
-		case r == 'μ':
-			return 'u'
-		case unicode.IsLetter(r) || unicode.IsDigit(r):
-			return r
+		if r == 'μ' {
+			r = 'u'
 		}
-		return -1
+
+		isKept := unicode.IsLetter(r) || unicode.IsDigit(r) || (r == utf8.RuneError && !hasBegun)
+		if !isKept {
+			return -1
+		}
+		hasBegun = true
+		return r
 	}, norm.NFKC.String(name))
 }
 
@@ -130,7 +139,7 @@ func FixedHeader(text []byte, names ...string) *Header {
 
 func newHeader(record []byte, line int, separator byte) *Header {
 	h := &Header{Line: line, LastLine: line, Separator: separator}
-	if names, ok := Split(textfile.ToUTF8(record), separator, nil); ok {
+	if names, ok := Split(record, separator, nil); ok {
 		h.Names = names
 	}
 	for _, name := range h.Names {
@@ -160,7 +169,7 @@ func (h *Header) isData(record []byte) bool {
 }
 
 // unitPattern matches the key of a cell in a row of units.
-var unitPattern = lazyregexp.New(`^([mun]?s(ec)?|(milli|micro|nano)?seconds|min(utes)?|h(ours)?|tok(ens?)?|count|utc|[kmgt]i?b(p?s)?|bytes|usd|eur)?$`)
+var unitPattern = lazyregexp.New(`^([mun\x{fffd}]?s(ec)?|(milli|micro|nano)?seconds|min(utes)?|h(ours)?|tok(ens?)?|count|utc|[kmgt]i?b(p?s)?|bytes|usd|eur)?$`)
 
 // findUnits treats the row below the names as units if it has no digits and most cells are units.
 // This also skips a Markdown table's delimiter row.
@@ -171,7 +180,7 @@ func (h *Header) findUnits(head []byte) {
 			if strings.ContainsFunc(cell, unicode.IsDigit) {
 				return
 			}
-			units[i] = Key(string(textfile.ToUTF8([]byte(cell))))
+			units[i] = Key(cell)
 			if !unitPattern.MatchString(units[i]) {
 				numNonUnits++
 			}
@@ -179,6 +188,7 @@ func (h *Header) findUnits(head []byte) {
 
 		if 2*numNonUnits < len(cells) {
 			h.Units, h.LastLine = units, line
+			h.unitCells = slices.Clone(cells)
 		}
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
@@ -31,7 +32,7 @@ type Table struct {
 	rowLines        []int
 	errs            []error
 	lastBadCell     cellRef
-	reportedMissing map[string]bool // missing columns already reported
+	reportedColumns map[string]bool // missing and garbled columns already reported
 }
 
 type cellRef struct {
@@ -62,7 +63,7 @@ func Read(file string, r io.Reader) (*Table, error) {
 		file:            file,
 		header:          h,
 		indexByColumn:   map[string]int{},
-		reportedMissing: map[string]bool{},
+		reportedColumns: map[string]bool{},
 		lastBadCell:     cellRef{row: -1},
 	}
 	if err := t.nameColumns(); err != nil {
@@ -91,7 +92,7 @@ func Read(file string, r io.Reader) (*Table, error) {
 // nameColumns normalizes the column names to snake_case.
 func (t *Table) nameColumns() error {
 	for i, name := range t.header.Names {
-		words := strings.FieldsFunc(strings.ToLower(name), func(r rune) bool {
+		words := strings.FieldsFunc(strings.ToLower(textfile.EscapeNonUTF8(name)), func(r rune) bool {
 			return strings.ContainsRune(" \u00a0\n()[]", r)
 		})
 		name = strings.Join(words, "_")
@@ -163,17 +164,26 @@ type Row struct {
 // Line returns the row's line number, from 1.
 func (r *Row) Line() int { return r.table.rowLines[r.index] }
 
-// Text returns a cell. A missing column is an error.
+// Text returns a cell. A missing column is an error, and so is a cell or a header that is not UTF-8.
 func (r *Row) Text(column string) string {
 	i := r.table.columnIndex(column)
 	if i < 0 {
-		if !r.table.reportedMissing[column] {
+		if !r.table.reportedColumns[column] {
 			r.Refuse(column, MissingColumn(column).Remedy("Add it beside %s.", usererr.And(r.table.ShownHeader())))
 		}
-		r.table.reportedMissing[column] = true
+		r.table.reportedColumns[column] = true
 		return ""
 	}
-	return r.table.rows[r.index][i]
+
+	cell := r.table.rows[r.index][i]
+	if message := r.table.header.CheckEncoding(i); message != nil && !r.table.reportedColumns[column] {
+		r.table.errs = append(r.table.errs, message.At(fileLine(r.table.file, r.table.header.Line)))
+		r.table.reportedColumns[column] = true
+	}
+	if !utf8.ValidString(cell) {
+		r.Refuse(column, NotUTF8(cell))
+	}
+	return cell
 }
 
 // Word is like Text, but a missing column gives "" without an error.
@@ -255,11 +265,11 @@ func (r *Row) Fail(column, actual, valid string) {
 	r.Refuse(column, usererr.Invalid(column, usererr.Words("%s", actual), valid))
 }
 
-// Refuse records an error for a cell, unless the previous error was for the same cell or the column was reported as
-// missing. The column's name replaces [usererr.This] in the message.
+// Refuse records an error for a cell, unless the previous error was for the same cell or the whole column was
+// reported. The column's name replaces [usererr.This] in the message.
 func (r *Row) Refuse(column string, message *usererr.Error) {
 	cell := cellRef{r.index, column}
-	if r.table.lastBadCell == cell || r.table.reportedMissing[column] {
+	if r.table.lastBadCell == cell || r.table.reportedColumns[column] {
 		return
 	}
 

@@ -168,3 +168,20 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyWhatIsReadMustBeUTF8(t *testing.T) {
+	const text = "# Gr\xf6\xdfe\nname,size,time (\xb5s),\xbf\xfe,\xb7\xfe\ncaf\xe9,2,3,,\n"
+	for column, want := range map[string]string{
+		"size":   "",
+		"name":   `t.csv:3: name is "caf\xe9", which is not UTF-8*CSV UTF-8`,
+		"time_s": `t.csv:2: the name of the column "time (\xb5s)" is not UTF-8*CSV UTF-8`,
+	} {
+		table := mustReadTable(t, text)
+
+		for row := range table.Rows() {
+			row.Text(column)
+		}
+
+		expect.Says(t, column, table.Err(), want)
+	}
+}

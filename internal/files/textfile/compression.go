@@ -96,7 +96,15 @@ var binaryFormats = []struct {
 	{257, "ustar  \x00", "a tar archive", "Unpack it."},
 	{0, `{\rtf`, "Rich Text (.rtf)", "Save it as plain text."},
 	{0, "version https://git-lfs", "a Git LFS pointer", "Fetch its content: git lfs pull"},
+	{0, "\xff\xfe\x00\x00", "text in UTF-32", saveAsUTF8},
+	{0, "\x00", startsWithZero, saveAsUTF8},
+	{1, "\x00", startsWithZero, saveAsUTF8},
 }
+
+const (
+	startsWithZero = "UTF-16 without a byte order mark, UTF-32 or binary data"
+	saveAsUTF8     = "Save the text as UTF-8."
+)
 
 // CheckNotBinary returns an error that names the format if head starts a known non-text file.
 func CheckNotBinary(head []byte) error {

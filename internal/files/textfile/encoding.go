@@ -2,53 +2,28 @@ package textfile
 
 import (
 	"bytes"
+	"fmt"
 	"io"
-	"slices"
+	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
+	"golang.org/x/text/transform"
 )
 
 // HeadSize is how many bytes [EncodingOf] should see.
 const HeadSize = 1 << 16
 
-// Encoding is how a file stores characters and line ends. The zero value is UTF-8
-// with LF or CRLF, which needs no decoding.
+// Encoding is how a file stores characters and line ends. The zero value is UTF-8 with LF or CRLF, which can be read in
+// place, even if it has a byte order mark.
 type Encoding struct {
-	wide   encoding.Encoding // UTF-16 or UTF-32
-	crOnly bool              // lines end in CR alone
-}
-
-// wideEncodings lists the UTF-32 and UTF-16 encodings. A file without a byte order mark that starts with
-// ASCII is recognized by the zeros among its first four bytes (RFC 4627, section 3).
-var wideEncodings = []struct {
-	mark        string
-	zeroOffsets []int
-	encoding    encoding.Encoding
-}{
-	{"\xff\xfe\x00\x00", []int{1, 2, 3}, utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
-	{"\x00\x00\xfe\xff", []int{0, 1, 2}, utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)},
-	{"\xff\xfe", []int{1, 3}, unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
-	{"\xfe\xff", []int{0, 2}, unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)},
+	isUTF16 bool
+	crOnly  bool // lines end in CR alone
 }
 
 // EncodingOf recognizes the encoding from the start of an uncompressed file.
 func EncodingOf(head []byte) (e Encoding) {
-	var zeroOffsets []int
-	for i, b := range head[:min(len(head), 4)] {
-		if b == 0 {
-			zeroOffsets = append(zeroOffsets, i)
-		}
-	}
-
-	for _, w := range wideEncodings {
-		if bytes.HasPrefix(head, []byte(w.mark)) || slices.Equal(zeroOffsets, w.zeroOffsets) {
-			e.wide = w.encoding
-			head, _ = e.wide.NewDecoder().Bytes(head) // these decoders replace invalid input
-			break
-		}
-	}
+	e.isUTF16 = bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff"))
+	head, _, _ = transform.Bytes(newDecoder(), head) // the decoder replaces invalid input
 
 	// The first line end after any leading LFs shows whether lines end in CR alone.
 	head = bytes.TrimLeft(head, "\n")
@@ -59,15 +34,36 @@ func EncodingOf(head []byte) (e Encoding) {
 	return e
 }
 
-// Reader decodes r to UTF-8. A byte order mark stays, as U+FEFF.
+// newDecoder drops a byte order mark, and decodes UTF-16 if the mark says so. All other bytes pass unchanged, because a
+// file does not say which code page it has.
+func newDecoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
+
+// Reader decodes r, and drops its byte order mark.
 func (e Encoding) Reader(r io.Reader) io.Reader {
-	if e.wide != nil {
-		r = e.wide.NewDecoder().Reader(r)
-	}
+	r = transform.NewReader(r, newDecoder())
 	if e.crOnly {
 		r = &lineEndReader{r: r}
 	}
 	return r
+}
+
+// EscapeNonUTF8 returns valid UTF-8 unchanged, and writes any other byte as U+FFFD and two hexadecimal digits. Ids in an
+// unknown code page thus stay distinct in JSON, whose encoders give U+FFFD alone for all such bytes.
+func EscapeNonUTF8(text string) string {
+	if utf8.ValidString(text) {
+		return text
+	}
+
+	var escaped []byte
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		escaped = utf8.AppendRune(escaped, r)
+		if r == utf8.RuneError && size == 1 {
+			escaped = fmt.Appendf(escaped, "%02x", text[0])
+		}
+		text = text[size:]
+	}
+	return string(escaped)
 }
 
 // lineEndReader turns CR and CRLF into LF.

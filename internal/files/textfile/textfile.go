@@ -1,8 +1,8 @@
 // Package textfile turns a stored text file into UTF-8.
 //
-// It undoes gzip and zstd compression, UTF-16 and UTF-32, byte order marks and
-// classic Mac line ends. [ReadFile] and [Decode] handle small files as a whole;
-// [NewReader] streams. Line numbers never change, so callers can report them.
+// It undoes gzip and zstd compression, UTF-16 with a byte order mark, the mark of UTF-8 and classic Mac line ends. It
+// guesses no code page, so bytes that are not UTF-8 pass unchanged. [ReadFile] and [Decode] handle small files as a
+// whole; [NewReader] streams. Line numbers never change, so callers can report them.
 package textfile
 
 import (
@@ -13,18 +13,13 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/tidwall/pretty"
-	"golang.org/x/text/encoding/charmap"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
-
-// byteOrderMark is U+FEFF in UTF-8.
-const byteOrderMark = "\ufeff"
 
 // maxBytes limits the text that is held in memory as a whole.
 const maxBytes = 1 << 30
@@ -52,12 +47,7 @@ func NewReader(r io.Reader) (io.Reader, error) {
 	if err := CheckNotBinary(head); err != nil {
 		return nil, err
 	}
-
-	buffered = bufio.NewReader(EncodingOf(head).Reader(buffered))
-	if mark, _ := buffered.Peek(len(byteOrderMark)); string(mark) == byteOrderMark {
-		buffered.Discard(len(mark))
-	}
-	return buffered, nil
+	return EncodingOf(head).Reader(buffered), nil
 }
 
 // parquetText holds the file in memory, because Parquet is read from its end.
@@ -89,12 +79,12 @@ func ReadAll(r io.Reader) ([]byte, error) {
 	return Clean(text), nil
 }
 
-// Clean turns CRLF into LF, applies [ToUTF8], and blanks a Markdown code fence around the text.
+// Clean turns CRLF into LF, and blanks a Markdown code fence around the text.
 func Clean(text []byte) []byte {
 	if bytes.IndexByte(text, '\r') >= 0 {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	}
-	return stripFences(ToUTF8(text))
+	return stripFences(text)
 }
 
 // Decode is [ReadAll] for bytes in memory.
@@ -134,24 +124,6 @@ func ReadHead(path string, maxHeadBytes int64) ([]byte, error) {
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxHeadBytes))
 	return Clean(text), err
-}
-
-// ToUTF8 returns valid UTF-8 unchanged and decodes anything else as Windows-1252,
-// the encoding of Excel's plain "CSV" in western locales.
-func ToUTF8(text []byte) []byte {
-	if utf8.Valid(text) {
-		return text
-	}
-
-	decoded := make([]byte, 0, len(text)+8)
-	for _, b := range text {
-		r := charmap.Windows1252.DecodeByte(b)
-		if r == utf8.RuneError { // keep undefined bytes distinct, so that names do not collide
-			r = rune(b)
-		}
-		decoded = utf8.AppendRune(decoded, r)
-	}
-	return decoded
 }
 
 // RepairJSON replaces comments, trailing commas and all-zero decimals with spaces. The last lets 12.0 decode as an

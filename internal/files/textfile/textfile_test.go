@@ -7,19 +7,23 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
 func TestEverySpellingGivesTheSameText(t *testing.T) {
 	const want = "name,cost\nZoë,5 €\n"
-	files := []string{"name,cost\r\nZo\xeb,5 \x80\r\n"}
+	var files []string
 	for _, end := range []string{"\n", "\r\n", "\r"} {
-		for _, mark := range []string{"", byteOrderMark} {
-			text := mark + strings.ReplaceAll(want, "\n", end)
-			files = append(files, text)
-			for _, w := range wideEncodings {
-				wide, _ := w.encoding.NewEncoder().String(text)
-				files = append(files, wide)
-			}
+		for _, e := range []encoding.Encoding{
+			unicode.UTF8,
+			unicode.UTF8BOM,
+			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+			unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+		} {
+			file, _ := e.NewEncoder().String(strings.ReplaceAll(want, "\n", end))
+			files = append(files, file)
 		}
 	}
 
@@ -38,6 +42,21 @@ func TestEverySpellingGivesTheSameText(t *testing.T) {
 	}
 }
 
+func TestNoCodePageIsGuessed(t *testing.T) {
+	const inGBK = "class\n\xbf\xcd\xb7\xfe\n"
+	for _, stored := range []string{inGBK, "\ufeff" + inGBK} {
+		if got, err := Decode([]byte(stored)); string(got) != inGBK || err != nil {
+			t.Errorf("%q: %q, %v", stored, got, err)
+		}
+	}
+}
+
+func TestUTF8WithAMarkCanBeReadInPlace(t *testing.T) {
+	if got := EncodingOf([]byte("\ufeffa,b\r\n1,2\r\n")); got != (Encoding{}) {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestACodeFenceKeepsLineNumbers(t *testing.T) {
 	if got, _ := Decode([]byte("\n```yaml\na: 1\n```\n")); string(got) != "\n\na: 1\n" {
 		t.Errorf("%q", got)
@@ -46,10 +65,14 @@ func TestACodeFenceKeepsLineNumbers(t *testing.T) {
 
 func TestBinaryFilesAreNamed(t *testing.T) {
 	for stored, want := range map[string]string{
-		"PK\x03\x04\x14": ".xlsx",
-		"PAR1\x15\x04":   "Parquet file is damaged or not supported",
-		"BZh91AY&SY":     "bzip2",
-		"\x1f\x8bxyz":    "gzip data cannot be unpacked",
+		"PK\x03\x04\x14":                ".xlsx",
+		"PAR1\x15\x04":                  "Parquet file is damaged or not supported",
+		"BZh91AY&SY":                    "bzip2",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
+		"\x00\x00\xfe\xff\x00\x00\x00a": "UTF-32",
+		"a\x00b\x00":                    "UTF-16 without a byte order mark",
+		"\x00a\x00b":                    "UTF-16 without a byte order mark",
+		"\x1f\x8bxyz":                   "gzip data cannot be unpacked",
 	} {
 		_, err := Decode([]byte(stored))
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -63,7 +86,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("```\n{/* \xe9 */}\n```"))
 
 	f.Fuzz(func(t *testing.T, stored []byte) {
-		if text, err := Decode(stored); err == nil && !utf8.Valid(text) {
+		if text, err := Decode(stored); err == nil && !utf8.ValidString(EscapeNonUTF8(string(text))) {
 			t.Errorf("%q", text)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
@@ -92,8 +93,12 @@ func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Tabl
 		for i, c := range columns {
 			switch {
 			case c == nil:
+			case c.texts != nil && utf8.Valid(cells[i]):
+				c.texts.add(cells[i])
+			case c.texts != nil && rundir.HoldsNames(c.name):
+				return Table{}, in.NotUTF8(i, cells[i])
 			case c.texts != nil:
-				c.texts.add(textfile.ToUTF8(cells[i]))
+				c.texts.add([]byte(textfile.EscapeNonUTF8(string(cells[i]))))
 			case !c.addNumber(cells[i], in.Header):
 				return Table{}, &rundir.CellError{
 					File:  file,
@@ -144,12 +149,12 @@ func (c *column) addNumber(cell []byte, h *table.Header) bool {
 		v, ok = h.NumberOfBytes(cell)
 	}
 
-	// A spreadsheet may have added spaces, or changed the encoding.
+	// A spreadsheet may have added spaces.
 	if !ok {
 		v, ok = math.NaN(), true
 		cell = bytes.TrimSpace(cell)
 		if len(cell) > 0 {
-			v, ok = h.NumberOfBytes(textfile.ToUTF8(cell))
+			v, ok = h.NumberOfBytes(cell)
 		}
 	}
 	c.numbers = append(c.numbers, v)

@@ -19,7 +19,7 @@ func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
 		"id,ms\n\"a\nb\",3\nc,fast\n":       `f:4: ms must be a finite number or empty, but is "fast"`,
 		"id,ms\na,NaN\n":                    `f:2: ms must be a finite number or empty, but is "NaN"`,
 		"id,task,ms\na,t,1\nTotal,,1\n":     `"a" [1] [NaN]`,
-		"id,ms\r\nZo\xeb,1\r\n":             `"Zoë" [1] [NaN]`,
+		"id,ms\r\nZo\xeb,1\r\n":             "\"Zo\ufffdeb\" [1] [NaN]",
 		"id,ms\na\n":                        `f:2: the row has 1 cell, but the header has 2`,
 		"id,ms\n\"a,1\nb,2\n":               `f:2: the row has a quote that does not enclose a whole cell`,
 		"id,ms\ra,1\r":                      `"a" [1] [NaN]`,
@@ -37,6 +37,14 @@ func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s, want %s", text, got, want)
 		}
+	}
+}
+
+func TestAClassMustBeUTF8(t *testing.T) {
+	_, err := readTable(strings.NewReader("id,class\na,Zo\xeb\n"), "f", Columns{Texts: []string{"id", "class"}}, 0)
+
+	if want := `f:2: class is "Zo\xeb", which is not UTF-8`; !strings.HasPrefix(fmt.Sprint(err), want) {
+		t.Errorf("%v, want %s", err, want)
 	}
 }
 

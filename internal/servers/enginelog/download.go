@@ -68,15 +68,14 @@ func eachDownloadedLine(head []byte, text io.Reader, read func(serverLine) error
 	limited := &io.LimitedReader{R: text, N: maxDownloadBytes + 1}
 	err := eachRecord(head, limited, func(r logRecord) error {
 		prefix, lines := r.downloadedText()
-		return storedText{server: asUTF8(r.serverName()), prefix: prefix, lines: asUTF8(lines)}.emitLines(read)
+		server := textfile.EscapeNonUTF8(r.serverName())
+		return storedText{server: server, prefix: prefix, lines: lines}.emitLines(read)
 	})
 	if limited.N == 0 {
 		return errLargeDownload
 	}
 	return err
 }
-
-func asUTF8(text string) string { return string(textfile.ToUTF8([]byte(text))) }
 
 var (
 	// tableHeader matches the first line of a table, after any line in which Excel is told the separator.

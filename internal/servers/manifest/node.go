@@ -214,6 +214,10 @@ func alignScalar(text string, offset int, value string, style yaml.Style) (spans
 		case isSingleQuoted && text[offset] == '\'':
 			// Between single quotes, a quote is written twice.
 			textBytes = 2
+		case strings.HasPrefix(value[len(spans):], "\ufffd"):
+			// The character may stand for one byte that is not UTF-8.
+			_, textBytes = utf8.DecodeRuneInString(text[offset:])
+			valueBytes = len("\ufffd")
 		}
 
 		for range valueBytes {

@@ -218,8 +218,9 @@ func (d *yamlDocument) parse() (yamlNode, *documentError) {
 	action := templateAction.FindStringIndex(text)
 	d.indexLines(text)
 
+	// The parser refuses a byte that is not UTF-8, even in a comment. As one U+FFFD, it leaves all columns in place.
 	var top yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &top); err != nil { // its message may quote the file
+	if err := yaml.Unmarshal([]byte(string([]rune(text))), &top); err != nil { // its message may quote the file
 		if action != nil {
 			return yamlNode{}, &documentError{d.from + action[0], errTemplate}
 		}

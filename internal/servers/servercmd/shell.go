@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/models/hub"
@@ -108,6 +109,11 @@ var vllmImage = lazyregexp.New(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
 // tpuImage matches vLLM's image for TPUs. Some recipes give it a server's arguments, and others a program such as bash.
 var tpuImage = lazyregexp.New(`(^|/)vllm/vllm-tpu([:@]|$)`)
 
+var errNotUTF8 = usererr.New("an argument of the server is not UTF-8 text").Remedy("Save the file as UTF-8.")
+
+// isGarbled reports whether a word has bytes that are not UTF-8, which a manifest's parser has turned into U+FFFD.
+func isGarbled(w script.Word) bool { return strings.ContainsRune(w.Text(), utf8.RuneError) }
+
 // isServerArgument reports whether a word is a long flag or a model's id, and so no program.
 func isServerArgument(w script.Word) bool {
 	return strings.HasPrefix(w.Text(), "--") || hub.IsID(w.Text())
@@ -172,6 +178,10 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 		if len(commands) == maxCommands {
 			return nil, usererr.New("the script starts more than %s servers", human.Count(maxCommands)).
 				Remedy("Give the command of one server, and their number with --instances.")
+		}
+
+		if i := slices.IndexFunc(call.Words[firstArg:], isGarbled); i >= 0 {
+			return nil, &Error{call.Words[firstArg+i], errNotUTF8}
 		}
 
 		c := template

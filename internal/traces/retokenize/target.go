@@ -32,6 +32,7 @@ type Target struct {
 	transcript   *tokenize.Transcript
 	templateGaps templateGaps
 	endOfTurn    string // what the template writes after a reply
+	convertsLog  bool   // the source is a request log
 }
 
 // Open reads a model's folder. template is the path of a Jinja file that replaces the model's chat template, or "". day

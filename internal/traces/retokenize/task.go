@@ -130,11 +130,15 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	}
 
 	c.nodeIndexByID[node.ID] = i
-	dropSourceDetails(node.Details, node.OutputTokens)
 	c.stats.TargetInput += int64(node.InputTokens)
 	c.stats.TargetOutput += int64(node.OutputTokens)
-	c.stats.changes.lostInput += int64(max(0, recordedInput-node.InputTokens))
-	c.stats.changes.lostOutput += int64(max(0, recordedOutput-node.OutputTokens))
+	if c.convertsLog {
+		keepLoggedOutcome(node)
+	} else {
+		dropSourceDetails(node.Details, node.OutputTokens)
+		c.stats.changes.lostInput += int64(max(0, recordedInput-node.InputTokens))
+		c.stats.changes.lostOutput += int64(max(0, recordedOutput-node.OutputTokens))
+	}
 
 	if node.OutputTokens == 0 {
 		return ReasonEmptyOutput, usererr.New("the call has neither an output nor its length")

@@ -33,7 +33,11 @@ type Result struct {
 // Trace converts a trace. It returns an error that lists the rejected calls, unless target.Reject is
 // set and at least one task remains.
 func Trace(source trace.Trace, target *Target) (*Result, error) {
+	target = new(*target)
+	target.convertsLog = tasks.IsRequestLog(source.Header())
+
 	result := &Result{source: source, target: target, report: *source.Report()}
+	result.report.Assumptions = target.convertOpposites(result.report.Assumptions)
 	result.report.Tasks = 0
 	result.report.Untimed = 0
 	result.report.FirstMs = 0
@@ -172,6 +176,9 @@ func (r *Result) notes() (notes []string) {
 	}
 	if r.Total.hasToolCalls && r.target.transcript.CallsAsText() {
 		notes = append(notes, "the chat template does not write tool calls: they are written as <tool_call> text")
+	}
+	if note := r.Total.loggedLengthsNote(); r.target.convertsLog && note != "" {
+		notes = append(notes, note)
 	}
 	return append(notes, r.Total.notes()...)
 }

@@ -133,6 +133,11 @@ func IsRecording(h trace.Header) bool {
 	return h.Source.Format == "record" || h.Source.Format == "otlp"
 }
 
+// IsRequestLog reports whether a trace was made from a request log, as a table or as JSON.
+func IsRequestLog(h trace.Header) bool {
+	return h.Source.Format == "csv" || h.Source.Format == "json-log"
+}
+
 // AsksForTool reports whether a call's recorded output ended with a tool call, in OpenAI's or Anthropic's API.
 func AsksForTool(n *trace.Node) bool {
 	return n.Details != nil && (n.Details.Finish == "tool_calls" || n.Details.Finish == "tool_use")

@@ -40,11 +40,14 @@ var roleBySpeaker = map[string]string{
 	Tool: Tool, "function": Tool, "observation": Tool, "ipython": Tool,
 }
 
+// RoleOf returns the role of a speaker, or "" for an unknown one.
+func RoleOf(speaker string) string { return roleBySpeaker[strings.ToLower(strings.TrimSpace(speaker))] }
+
 // Read reads a message, without the fields that agent frameworks add.
 func Read(v jsonrow.Value) *Message {
 	role, content := v.Get("role", "from"), v.Opt("content", "value")
 	m := &Message{
-		Role:       roleBySpeaker[strings.ToLower(strings.TrimSpace(role.Text()))],
+		Role:       RoleOf(role.Text()),
 		Content:    bytes.Clone(content.Raw()),
 		Name:       v.Opt("name").Text(),
 		Reasoning:  cmp.Or(v.Opt("reasoning_content").Text(), v.Opt("reasoning").Text()),

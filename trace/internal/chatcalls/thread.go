@@ -24,8 +24,12 @@ type Call struct {
 }
 
 // Set stores c in n's details.
-func (c Call) Set(p *readerkit.Pass, n *trace.Node) {
-	p.Details(n).Messages, _ = json.Marshal(c) // Read and List have already rejected invalid JSON
+func (c Call) Set(p *readerkit.Pass, n *trace.Node) { p.Details(n).Messages = c.JSON() }
+
+// JSON returns c in the form of [trace.Details].Messages.
+func (c Call) JSON() json.RawMessage {
+	text, _ := json.Marshal(c) // Read and List have already rejected invalid JSON
+	return text
 }
 
 // Thread stores each prompt of a conversation as a delta from the previous one.

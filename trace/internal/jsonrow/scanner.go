@@ -86,6 +86,9 @@ func (s *Scanner) AtObject() bool {
 	return s.pos < len(s.line) && s.line[s.pos] == '{'
 }
 
+// Rest returns the part of the line that has not been consumed.
+func (s *Scanner) Rest() []byte { return s.line[s.pos:] }
+
 // Close checks that nothing follows the object.
 func (s *Scanner) Close() {
 	s.skipSpace()

@@ -193,7 +193,10 @@ func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", Name(f.path), err)
 	}
-	return io.NopCloser(io.MultiReader(f.encoding.Reader(r), drainReader{stored})), nil
+	if f.encoding != (textfile.Encoding{}) {
+		r = f.encoding.Reader(r)
+	}
+	return io.NopCloser(io.MultiReader(r, drainReader{stored})), nil
 }
 
 // decompress undoes the compression of the stored bytes. A Parquet file needs random access, so it is converted to CSV

@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/tidwall/gjson"
 
@@ -34,6 +35,11 @@ type Files map[*trace.Input]*tableLayout
 func (f Files) Add(in *trace.Input) (first []byte, err error) {
 	head, skipped, err := in.HeadAt()
 	if layout := findLayout(head, skipped); layout != nil {
+		if message := layout.CheckEncoding(layout.readColumns()...); message != nil {
+			place := trace.Place{File: in, Line: skipped + int32(layout.Line)}
+			return nil, place.Fault("", "another encoding", table.WantUTF8).Worded(message)
+		}
+
 		f[in] = layout
 		for _, cells := range layout.Rows(head) {
 			return layout.cellsToJSON(cells), nil
@@ -125,6 +131,20 @@ func findLayout(head []byte, skippedLines int32) *tableLayout {
 	return layout
 }
 
+func (l *tableLayout) readColumns() (columns []int) {
+	for i, field := range l.fieldByColumn {
+		if field != "" {
+			columns = append(columns, i)
+		}
+	}
+	return columns
+}
+
+// holdsNames reports whether the cells of a column are shown, as classes and adapters are.
+func (l *tableLayout) holdsNames(column int) bool {
+	return l.fieldByColumn[column] == "policy_class" || readerkit.AdapterRank(l.Names[column]) >= 0
+}
+
 // recordToJSON turns a record into the JSON row that it was saved from.
 func (l *tableLayout) recordToJSON(record []byte, place trace.Place) ([]byte, error) {
 	cells, mismatch := l.Cells(record, nil)
@@ -137,9 +157,11 @@ func (l *tableLayout) recordToJSON(record []byte, place trace.Place) ([]byte, er
 		return nil, trace.LeaveOut("a row of totals")
 	}
 
-	// Reject numbers that a spreadsheet has rounded, and timestamps that can be read in two ways.
+	// Reject garbled names, numbers that a spreadsheet has rounded, and timestamps that can be read in two ways.
 	for i, cell := range cells {
 		switch name := l.fieldByColumn[i]; {
+		case !utf8.ValidString(cell) && l.holdsNames(i):
+			return nil, place.Fault(l.Names[i], strconv.Quote(cell), table.WantUTF8).Worded(table.NotUTF8(cell))
 		case name == "":
 		case table.IsRounded(cell):
 			return nil, place.Fault(name, strconv.Quote(cell), table.WantDigits).Worded(table.RoundedNumber(cell))
@@ -186,6 +208,6 @@ func (l *tableLayout) cellToJSON(cell string, column int) string {
 		}
 	}
 
-	text, _ := json.Marshal(string(textfile.ToUTF8([]byte(cell)))) // a string always marshals
+	text, _ := json.Marshal(textfile.EscapeNonUTF8(cell)) // a string always marshals
 	return string(text)
 }

@@ -115,7 +115,7 @@ func adapterColumnsOf(names []string) []string {
 // adapter returns the adapter that a row of a table names, or "".
 func (c *Cells) adapter() string {
 	for _, column := range c.adapterColumns {
-		if name := AdapterName(c.Text(column)); name != "" {
+		if name := AdapterName(c.Name(column)); name != "" {
 			return strings.Clone(name)
 		}
 	}

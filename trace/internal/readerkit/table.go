@@ -7,8 +7,10 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -135,12 +137,28 @@ type Cells struct {
 	fault         error
 }
 
-// Text returns a cell, "" if the table lacks the column.
-func (c *Cells) Text(column string) string {
+// Text returns a cell as valid UTF-8, or "" if the table lacks the column.
+func (c *Cells) Text(column string) string { return textfile.EscapeNonUTF8(c.asWritten(column)) }
+
+// Name is [Cells.Text] for a name that is shown, which must be UTF-8.
+func (c *Cells) Name(column string) string {
+	name := c.asWritten(column)
+	if !utf8.ValidString(name) {
+		c.failWith(column, table.WantUTF8, table.NotUTF8(name))
+	}
+	return name
+}
+
+func (c *Cells) asWritten(column string) string {
 	i, ok := c.indexByColumn[column]
 	if !ok {
 		i = c.header.Column(column)
 		c.indexByColumn[column] = i
+
+		// The first row that reads a column answers for its header.
+		if message := c.header.CheckEncoding(i); message != nil {
+			c.failWith(column, table.WantUTF8, message)
+		}
 	}
 	if i < 0 {
 		return ""

@@ -62,9 +62,9 @@ func parse(p *readerkit.Pass, cells *readerkit.Cells, r *row) error {
 
 	n.Session, n.Priority = cells.Text("session_id"), cells.Count("vllm_priority")
 	d := p.Details(&n)
-	d.Model = cells.Text("model")
+	d.Model = cells.Name("model")
 	d.ImageTokens = cells.Count("image_tokens")
-	d.Class = cells.Text("slo_class")
+	d.Class = cells.Name("slo_class")
 	d.Finish = cells.Text("finish_reason")
 	r.startMs, r.thinkMs = cells.Time("arrival_time_us", microsecondMs), cells.Time("think_time_us", microsecondMs)
 
