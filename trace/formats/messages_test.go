@@ -42,6 +42,7 @@ func TestRowsWithMessagesAreJudgedByTheirValues(t *testing.T) {
 	answeredTurns := func(row int) string { return dialogue(row%3, 2*(row/3)+2) }
 	finished := func(row int) string { return dialogue(row, 4) }
 	withLastWord := func(row int) string { return dialogue(row, 5) }
+	partlyUnanswered := func(row int) string { return dialogue(row, 1+row%3) }
 	sameGreeting := func(row int) string {
 		return strings.ReplaceAll(dialogue(row, 2+2*(row%2)), fmt.Sprintf("0 of chat %d", row), "0")
 	}
@@ -61,6 +62,7 @@ func TestRowsWithMessagesAreJudgedByTheirValues(t *testing.T) {
 
 		{name: "a data set with usage", layout: withUsage, messages: finished, want: "chat, 24 calls"},
 		{name: "a data set with one greeting", layout: withUsage, messages: sameGreeting, want: "chat, 18 calls"},
+		{name: "a data set with unanswered rows", layout: dated, messages: partlyUnanswered, want: "chat, 8 calls"},
 		{name: "a data set with last words", layout: dated, messages: withLastWord, want: "chat, 24 calls"},
 		{name: "a data set with last words and sums", layout: withSums, messages: withLastWord, want: "chat, 24 calls"},
 	} {

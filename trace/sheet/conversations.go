@@ -31,7 +31,8 @@ func SniffMessages(head []byte) MessageRows {
 	}
 
 	histories := sampleHistories(head)
-	mostAwaitAnswers := 2*histories.count(func(h history) bool { return !h.endsInAnswer }) > len(histories)
+	numAwaitingAnswers := histories.count(func(h history) bool { return !h.endsInAnswer })
+	mostAwaitAnswers := 2*numAwaitingAnswers > len(histories)
 	if !mostAwaitAnswers && !histories.growRowByRow() {
 		return Conversations
 	}
@@ -41,7 +42,8 @@ func SniffMessages(head []byte) MessageRows {
 	isTimedLog := hasCounts && columns.hasRole(roleArrival) && columns.detectClock(head).firstTimeText != ""
 
 	// An agent's finished trajectory may end in a tool's result or a user's last word, so that alone proves no request.
-	areTurns := mostAwaitAnswers && histories.beginOrRepeat()
+	nearlyAllAwaitAnswers := 10*numAwaitingAnswers >= 9*len(histories)
+	areTurns := nearlyAllAwaitAnswers && histories.beginOrRepeat()
 	switch {
 	case areTurns && hasCounts:
 		return LoggedRequests
