@@ -343,8 +343,8 @@ func WarnOfDifferences(name string, differences []serverinfo.Difference, finding
 				name)
 		} else {
 			findings.Add("description_in_doubt",
-				"%s was measured with %s %s, but the configuration has %s. Correct that flag.",
-				name, d.Name(), d.Reported, d.Described)
+				"%s was measured with %s %s, but the configuration has %s%s.",
+				name, d.Name(), d.Reported, d.Described, advice.On(d.Key, "correct that flag").To(d.Reported).Tail())
 		}
 	}
 }

@@ -335,6 +335,15 @@ func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 	}
 }
 
+func TestADifferenceAdvisesTheMeasuredValue(t *testing.T) {
+	var findings metrics.Findings
+
+	WarnOfDifferences("b.txt", []serverinfo.Difference{{Key: "latency.model_name", Reported: "small", Described: "large"}}, &findings)
+
+	expect.Equal(t, "key", findings[0].Advice.Key, "latency.model_name")
+	expect.Equal(t, "value", findings[0].Advice.Value, "small")
+}
+
 func TestNearbyDescriptionsDifferInOneThing(t *testing.T) {
 	for set, names := range map[string]string{
 		"engine.tensor_parallel_size=4": "*TP2 TP8 FP8 weights",
