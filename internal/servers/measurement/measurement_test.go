@@ -220,6 +220,7 @@ func TestWhatAResultLacksIsAskedFor(t *testing.T) {
 		`{"request_rate":1,"completed":5,"total_input_tokens":50}`:                            "lengths",
 		`{"request_rate":1,"completed":5,"total_input_tokens":50,"total_output_tokens":50}`:   "no median",
 		"send_ts,input_tokens,output_tokens,ttft_s,e2e_s\n1700000000,500,10,0.1,1\n":          "--column time=send_ts",
+		"vllm bench serve \\\n  --model m\n":                                                  "command, but not its output",
 		"timestamp,input_tokens,output_tokens\n1,500,10\n":                                    "no measured times",
 		"timestamp,input_tokens,output_tokens,latency_ms,status\n1,500,10,200,500\n2,5,5,,\n": "failed: 1; no measured time: 1",
 	} {

@@ -63,7 +63,7 @@ var (
 	printedSwitch = lazyregexp.New(`(gsp.ordered|gsp.fast.prepare|fake.prefill|random.image.count)(?:=True| |$)`)
 	// printedCommand matches the command of a benchmark, and printedPace what may limit its load: a flag, a
 	// variable or an ellipsis.
-	printedCommand = lazyregexp.New(`(vllm bench serve|bench(mark)?[_.]serving(\.py)?) (--|\\$)`)
+	printedCommand = lazyregexp.New(printedCommandPattern)
 	printedPace    = lazyregexp.New(
 		`--(request.rate|max.conc|ramp.up|config|use.trace)|(^|(^| )[^- ]\S* )"?\$[{@A-Za-z]| \.\.\.( |$)|…`)
 	// printedServerCommand matches the command of a server, with a flag on its line or with further lines.
@@ -73,6 +73,8 @@ var (
 	decoration    = lazyregexp.New("\x1b\\[[0-9;]*[A-Za-z]|[*`]|__")
 	groupedDigits = lazyregexp.New(`^\d{1,3}(,\d{3})+(\.\d+)?$`)
 )
+
+const printedCommandPattern = `(vllm bench serve|bench(mark)?[_.]serving(\.py)?) (--|\\$)`
 
 // printedBlock holds the values of one run by their keys.
 type printedBlock struct {

@@ -197,7 +197,7 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	}
 	results := readResults(text)
 	if results == nil {
-		return []*Source{{Name: name, Trace: opened}}, cmp.Or(unsupportedFormatError(name, text), traceErr)
+		return []*Source{{Name: name, Trace: opened}}, cmp.Or(UnsupportedFormatError(name, text), traceErr)
 	}
 	if err := checkAnswersHaveText(name, results); err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 	text, err := textfile.ReadFile(path)
 	results := readPrinted(text)
 	if results == nil {
-		return nil, cmp.Or(err, unsupportedFormatError(name, text))
+		return nil, cmp.Or(err, UnsupportedFormatError(name, text))
 	}
 
 	var server serverinfo.Report

@@ -22,10 +22,13 @@ var unsupportedFormats = []struct {
 	{lazyregexp.New(`Request Throughput \(req/sec\):`),
 		usererr.New("the report of trtllm-bench is not supported, because it measures the engine without a server").
 			Remedy("Run vllm bench serve or AIPerf against trtllm-serve, and give that result.")},
+	{lazyregexp.New(`(?m)` + printedCommandPattern),
+		usererr.New("the text has a benchmark's command, but not its output").
+			Remedy(`Add what the benchmark printed below the command, with the block "Serving Benchmark Result".`)},
 }
 
-// unsupportedFormatError returns an error for a text that comes from a benchmark but holds no result that is read.
-func unsupportedFormatError(name string, text []byte) error {
+// UnsupportedFormatError returns an error for a text that comes from a benchmark but holds no result that is read.
+func UnsupportedFormatError(name string, text []byte) error {
 	for _, form := range unsupportedFormats {
 		if form.pattern.Match(text) {
 			return form.err.At(name)
