@@ -115,6 +115,10 @@ func (p Place) describe(index int) (preposition, words string) {
 		return "at", load
 	case axis == tunable.GPU:
 		return "on", label
+	case axis == "arrival.process" && label == "burst":
+		return "with", "all requests sent at once"
+	case axis == "arrival.process":
+		return "with", label + " arrivals"
 	case axis == tunable.Weights:
 		return "with", label + " weights"
 	case isNumber && rest == "num_instances" && bucket == "":

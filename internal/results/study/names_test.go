@@ -38,3 +38,11 @@ func TestAPlaceNamesItsGPUFirstAndItsLoadLast(t *testing.T) {
 
 	expect.Equal(t, "where", place.Where(), "on l4 with TP4 and router random at 2 arrivals/s")
 }
+
+func TestAnArrivalProcessIsWorded(t *testing.T) {
+	for process, want := range map[string]string{"burst": "with all requests sent at once", "gamma": "with gamma arrivals"} {
+		place := Place{Axes: []string{"arrival.process"}, Labels: []string{process}}
+
+		expect.Equal(t, process, place.Where(), want)
+	}
+}

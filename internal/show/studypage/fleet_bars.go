@@ -280,7 +280,7 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	case r.Search.Proven:
 		title = "Why no cheaper fleet was chosen"
 		note += " The search covered " + human.Counted(r.Search.Shapes, "configuration") +
-			", and no cheaper fleet" + ofChosenType(r) + " among them meets the SLO. Not searched: " + describeUntried(r, onPage) + "."
+			" at any number of instances, and no cheaper fleet" + ofChosenType(r) + " among them meets the SLO. Not searched: " + describeUntried(r, onPage) + "."
 	default:
 		title = "Why no cheaper fleet was chosen"
 		note += " The search did not try every cheaper fleet, so one may exist."
