@@ -111,7 +111,7 @@ func (c *canvas) drawArea(p *Plot, position string) {
 	c.WriteString("</svg>\n")
 
 	c.drawEvents(p.Events)
-	c.drawMarks(c.withinAxes(p.Series))
+	c.drawMarks(c.withinAxes(p.Series), c.ruleLabels(p.Limit, p.Floor))
 	c.WriteString("</svg>\n")
 }
 
@@ -180,6 +180,21 @@ func (c *canvas) drawRules(limit, floor, here *Rule) {
 		c.printf(`<svg class="here" x="%.2f%%" overflow="visible"><line y2="100%%" stroke="%s" stroke-dasharray="2 3"/><text y="-6" text-anchor="middle" fill="%s">%s</text></svg>`+"\n",
 			100*c.x.fractionOf(here.At), c.colour("soft"), c.colour("ink"), escape(here.Label))
 	}
+}
+
+// ruleLabels returns the boxes in which [canvas.drawRules] writes the labels of a Limit and a Floor, which may be nil.
+func (c *canvas) ruleLabels(limit, floor *Rule) (boxes []box) {
+	add := func(rule *Rule, shift float64) {
+		if rule != nil && rule.Label != "" {
+			width := textWidth(rule.Label)
+			y := float64(c.height*(1-c.y.fractionOf(rule.At))) + shift
+			boxes = append(boxes, box{6 + float64(width/2), y, width, 14})
+		}
+	}
+
+	add(limit, -10)
+	add(floor, 11)
+	return boxes
 }
 
 // drawPhases shades the parts of a run that are not measured. A part shows its name if it has room.
@@ -273,7 +288,7 @@ func (m Mark) radius() float64 {
 
 // drawMarks draws the points of runs. Each name is written in its point's colour, at the first free place around the
 // point. A name that would cover something on a phone gets the class "wide", which hides it there.
-func (c *canvas) drawMarks(series []Series) {
+func (c *canvas) drawMarks(series []Series, ruleLabels []box) {
 	dot := func(m Mark, width float64) box {
 		return box{
 			float64(width * c.x.fractionOf(m.At[0])),
@@ -290,6 +305,7 @@ func (c *canvas) drawMarks(series []Series) {
 		}
 	}
 	dots := slices.Clone(taken)
+	taken, takenOnPhone = append(taken, ruleLabels...), append(takenOnPhone, ruleLabels...)
 
 	for _, line := range series {
 		for _, mark := range line.Marks {

@@ -56,6 +56,21 @@ func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
 	}
 }
 
+func TestANameDoesNotCoverTheLabelOfALimit(t *testing.T) {
+	// The point lies just below the limit's line, at its left end. A name goes above its point if there is room.
+	knee := Mark{Name: "knee", At: [2]float64{5, 49}}
+	plot := Plot{X: Axis{Max: 100}, Y: Axis{Max: 100}, Series: []Series{{Marks: []Mark{knee}}}}
+	const above, below = `y="-10" text-anchor="middle"`, `y="18" text-anchor="middle"`
+
+	alone := plot.inlineSVG(600, 200)
+	plot.Limit = &Rule{Label: "SLO 50 ms", At: 50}
+	withLimit := plot.inlineSVG(600, 200)
+
+	if !strings.Contains(alone, above) || !strings.Contains(withLimit, below) {
+		t.Errorf("the name must move below its point:\n%s\n%s", alone, withLimit)
+	}
+}
+
 func TestFilesHaveTheLightColoursOfThePage(t *testing.T) {
 	for name, colour := range lightTheme {
 		if !regexp.MustCompile("--" + name + `: light-dark\(` + colour + ",").MatchString(BaseStyle) {
