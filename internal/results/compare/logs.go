@@ -96,7 +96,7 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 	add("p99 prompt tokens", stats.Quantile(prompts, 0.99), human.Count)
 	add("mean output tokens",
 		r.Figure(summarykey.TotalOutputTokens)/r.Figure(summarykey.AccountingCompleted), human.Count)
-	add("cached share", r.Figure(summarykey.CacheHitRatio), FormatShare)
+	add("cached share", r.Figure(summarykey.CacheHitRatio), human.Percent)
 
 	servers := "one, or not named"
 	if n := r.Figure(summarykey.NumInstances); n > 1 {

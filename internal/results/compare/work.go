@@ -103,7 +103,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 		}
 	}
 	if hits := r.traceInfo().RecordedHitRatio; hits != nil && !bothLogs && !c.overlap.sameRequests {
-		facts = append(facts, runFact{"recorded cache hits", FormatShare(*hits)})
+		facts = append(facts, runFact{"recorded cache hits", human.Percent(*hits)})
 	}
 	if c.Base.Live && c.New.Live && r.Setting("arrival.users").Exists() {
 		facts = append(facts, runFact{"spread of think times", human.Percent(r.Setting("arrival.think_spread").Num)})

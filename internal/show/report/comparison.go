@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -251,12 +252,26 @@ func formatQuantity(v float64, unit string) string {
 		return human.Duration(v)
 	case "share":
 		return compare.FormatShare(v)
+	case plainShareUnit:
+		return human.Percent(v)
 	case "US$":
 		return page.Dollars(v)
 	case "count":
 		return human.Count(v)
 	}
 	return human.Unit(human.Number(v), unit)
+}
+
+// plainShareUnit is the unit of a share that is rounded to the nearest digit. Other shares are rounded down, like an
+// attainment, so that they never reach a target that they miss.
+const plainShareUnit = "plain share"
+
+// displayUnit returns the unit for [formatQuantity] of the metric at a path of the summary.
+func displayUnit(summaryPath, unit string) string {
+	if summaryPath == summarykey.CacheHitRatio {
+		return plainShareUnit
+	}
+	return unit
 }
 
 func partsTable(b *compare.Breakdown) page.Table {

@@ -114,7 +114,7 @@ func (n sideNames) describeWinner(figures []compare.Figure, isBetter bool) strin
 
 // describeEqual gives the values of figures that are the same on both sides.
 func (n sideNames) describeEqual(figures []compare.Figure) string {
-	clause := subjectOf(&figures[0]) + " " + formatNumber(figures[0].New, figures[0].Unit) +
+	clause := subjectOf(&figures[0]) + " " + formatValue(&figures[0], figures[0].New) +
 		" " + n.preposition + " both " + n.new + " and " + n.baseAtLoad()
 
 	var others []string
@@ -199,7 +199,7 @@ func describeSize(f *compare.Figure) string {
 }
 
 func describeValues(f *compare.Figure) string {
-	return formatNumber(f.New, f.Unit) + " against " + formatNumber(f.Base, f.Unit)
+	return formatValue(f, f.New) + " against " + formatValue(f, f.Base)
 }
 
 // formatChange formats a change for a table: in points for a figure that is itself a percentage.

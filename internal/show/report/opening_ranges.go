@@ -75,7 +75,7 @@ func primaryRanges(results []*compare.Result) (clauses []string) {
 
 	for _, f := range primaries {
 		values := valuesByKey[f.Key]
-		span := formatRange(formatNumber(slices.Min(values), f.Unit), formatNumber(slices.Max(values), f.Unit))
+		span := formatRange(formatValue(&f, slices.Min(values)), formatValue(&f, slices.Max(values)))
 		clauses = append(clauses, subjectOf(&f)+" "+span)
 	}
 	return clauses

@@ -324,7 +324,7 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 	case math.IsNaN(attainment):
 	case tiles != nil: // the attainment is only a part of the verdict
 		tiles = append(tiles, page.PlainLimitsTile(attainment, group[0].target.Reaches(attainment)))
-	case rep.judgesAttainment():
+	case rep.judgesAttainment(), slices.ContainsFunc(group, (*run).missesSLO):
 		tiles = append(tiles, page.AttainmentTile(&attainment, page.All(group, (*run).meetsSLO)))
 	default:
 		tiles = append(tiles, page.Tile{Value: page.FormatAttainment(&attainment), Name: "within the SLO"})
@@ -332,6 +332,9 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 
 	perHour, perMillion := rep.meanCosts(group)
 	tiles = append(tiles, page.CostTile(perHour, perMillion, meanOf(group, rep.namedGPUs)))
+
+	// A limit stands only beside the percentile that it is judged at.
+	percentile := cmp.Or(group[0].sloPercentile(), rep.tailPercentile())
 	for _, l := range rep.keyLatencies() {
 		if slices.ContainsFunc(group[0].Objectives(), func(o metrics.ObjectiveResult) bool { return o.Metric == l.Key }) {
 			continue
@@ -341,8 +344,8 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 			bound = nil
 		}
 		tiles = append(tiles, page.LatencyTile(
-			rep.tailPercentile()+" "+strings.ToUpper(l.Key),
-			stored(latencyMetric(l, rep.tailPercentile()).path),
+			percentile+" "+strings.ToUpper(l.Key),
+			stored(latencyMetric(l, percentile).path),
 			bound,
 		))
 	}
@@ -376,21 +379,26 @@ func (r *run) hasTaskTimeFromRate() bool { return r.Figure(summarykey.LoadTaskS)
 // needs a required attainment that the user chose.
 func (rep *Report) judgesAttainment() bool { return len(rep.systems) == 1 || rep.hasExplicitAttain() }
 
-// sloPercentile names the percentile that matches the required attainment, such as "p99" for 99 %. It returns "" unless
-// [Report.judgesAttainment] is true and all runs have an SLO with the same percentile.
-func (rep *Report) sloPercentile() string {
-	percentileOf := func(r *run) string {
-		return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile()
+// sloPercentile names the percentile that matches the run's required attainment, such as "p99" for 99 %. It returns ""
+// without an SLO.
+func (r *run) sloPercentile() string {
+	if r.Targets().String() == "" {
+		return ""
 	}
-	first := percentileOf(rep.runs[0])
-	if !rep.judgesAttainment() ||
-		rep.anyRun(func(r *run) bool { return r.Targets().String() == "" || percentileOf(r) != first }) {
+	return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile()
+}
+
+// sloPercentile returns the [run.sloPercentile] that all runs share. It returns "" if they share none, or unless
+// [Report.judgesAttainment] is true.
+func (rep *Report) sloPercentile() string {
+	first := rep.runs[0].sloPercentile()
+	if !rep.judgesAttainment() || rep.anyRun(func(r *run) bool { return r.sloPercentile() != first }) {
 		return ""
 	}
 	return first
 }
 
-// tailPercentile names the percentile that the page shows beside the bounds of the SLO. Without a
+// tailPercentile names the percentile that the page shows for all runs together. Without a
 // [Report.sloPercentile] it is p99, or p90 if the page shows the changes between a few systems,
 // whose verdicts are on p90.
 func (rep *Report) tailPercentile() string {
@@ -401,7 +409,7 @@ func (rep *Report) tailPercentile() string {
 }
 
 func (rep *Report) tailQuantile() float64 {
-	return map[string]float64{"p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99}[rep.tailPercentile()]
+	return map[string]float64{"p50": 0.5, "p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99}[rep.tailPercentile()]
 }
 
 // meanCosts returns the mean US$ of an hour and of a million output tokens. Each may be NaN.

@@ -342,6 +342,30 @@ func htmlOf(t *testing.T, dirs ...string) string {
 	return html.String()
 }
 
+func TestACardShowsThePercentileThatItsSLOJudges(t *testing.T) {
+	// Of 40 requests, one that is late misses 99 % and leaves p90 within the limit.
+	unjudged := reportOf(t, onH100(t, "unjudged")).runs[0]
+	limitMs := (unjudged.Figure("p90_ttft_ms") + unjudged.Figure("p99_ttft_ms")) / 2
+	tight := onH100(t, "tight", fmt.Sprintf("sla={ttft_ms: %g}", limitMs))
+	loose := onH100(t, "loose", "sla={ttft_ms: 100000}")
+	half := onH100(t, "half", "sla={ttft_ms: 100000, attain: 0.5}")
+
+	wantAll(t, htmlOf(t, tight, loose),
+		`<b class="bad">`+human.Duration(unjudged.Figure("p99_ttft_ms"))+`</b><span>p99 TTFT</span>`,
+		`✗</b><span>within the SLO</span>`)
+	wantAll(t, htmlOf(t, tight, half), human.Duration(unjudged.Figure("median_ttft_ms"))+`</b><span>p50 TTFT</span>`)
+}
+
+func TestAHitRateIsRoundedAsInTheBarOfThePromptTokens(t *testing.T) {
+	hitRatio := compare.Rates[len(compare.Rates)-1]
+	summary := gjson.Parse(`{"` + hitRatio.Summary + `":0.4937}`)
+
+	inTile := summaryMetric{path: hitRatio.Summary, unit: hitRatio.Unit}.cellOf(summary, "", &run{}).Text
+	inComparison := formatValue(&compare.Figure{Measure: hitRatio}, 0.4937)
+
+	expect.Equal(t, "hit rates", []string{inTile, inComparison}, []string{"49.4 %", "49.4 %"})
+}
+
 func TestAComparisonHasOnePercentileAndFoldsTheRest(t *testing.T) {
 	two := onH100(t, "two", "sla={ttft_ms: 2000}")
 	four := onH100(t, "four", "sla={ttft_ms: 2000}", "cluster.num_instances=4")
@@ -349,7 +373,9 @@ func TestAComparisonHasOnePercentileAndFoldsTheRest(t *testing.T) {
 	_, body, _ := strings.Cut(htmlOf(t, two, four), "<body>")
 	shown, folded, _ := strings.Cut(body, `class="folded"`)
 	wantAll(t, shown, "What changed most from two to four", "p90 TTFT", "Where the time goes")
-	wantNone(t, shown, "p99", "Over time")
+	changes, _, _ := strings.Cut(shown, `class="cards"`) // a card has the percentile of its SLO
+	wantNone(t, changes, "p99")
+	wantNone(t, shown, "Over time")
 	wantAll(t, folded, "90th percentile of the time to first token")
 
 	before, _, _ := strings.Cut(htmlOf(t, two), `<section id="time">`)

@@ -173,8 +173,8 @@ func changesTable(results []*compare.Result) page.Table {
 				continue
 			}
 			f := &r.Figures[k]
-			base = append(base, page.Cells(formatNumber(f.Base, f.Unit), "")...)
-			changed = append(changed, page.Cells(formatNumber(f.New, f.Unit), formatChange(valuesOf(f), f.Unit))...)
+			base = append(base, page.Cells(formatValue(f, f.Base), "")...)
+			changed = append(changed, page.Cells(formatValue(f, f.New), formatChange(valuesOf(f), f.Unit))...)
 		}
 
 		if r.Load != "" {

@@ -25,7 +25,7 @@ func (m summaryMetric) cell(r *run) page.Cell { return m.cellOf(r.Summary, "", r
 func (m summaryMetric) cellOf(object gjson.Result, prefix string, r *run) page.Cell {
 	c := page.Cell{Text: string(compare.NotMeasured), Key: prefix + m.path, Run: r.number}
 	if v := runs.Number(object.Get(m.path)); !math.IsNaN(v) {
-		c.Text = formatQuantity(v, m.unit)
+		c.Text = formatQuantity(v, displayUnit(m.path, m.unit))
 		if m.path == "attainment" {
 			c.Text = human.Attainment(v)
 		}
@@ -95,7 +95,11 @@ func (rep *Report) latencies() []*compare.Latency {
 }
 
 func latencyMetric(l *compare.Latency, name string) summaryMetric {
-	return summaryMetric{fmt.Sprintf(l.Summary, name), name + " " + l.Label, "ms", l.Definition}
+	statistic := name
+	if name == "p50" {
+		statistic = "median"
+	}
+	return summaryMetric{fmt.Sprintf(l.Summary, statistic), name + " " + l.Label, "ms", l.Definition}
 }
 
 func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) []page.Cell {

@@ -68,9 +68,9 @@ func valueIn(r *compare.Result, key string, isNew bool) string {
 	}
 	f := &r.Figures[i]
 	if isNew {
-		return formatNumber(f.New, f.Unit)
+		return formatValue(f, f.New)
 	}
-	return formatNumber(f.Base, f.Unit)
+	return formatValue(f, f.Base)
 }
 
 // groupsTable shows the figures of each group of requests.
@@ -89,6 +89,11 @@ func groupsTable(groups []compare.Group) page.Table {
 
 func valuesRow(label string, v compare.Values, unit string) []page.Cell {
 	return page.Cells(label, formatNumber(v.Base, unit), formatNumber(v.New, unit), formatChange(v, unit))
+}
+
+// formatValue formats a value of a figure.
+func formatValue(f *compare.Figure, v compare.Number) string {
+	return formatNumber(v, displayUnit(f.Summary, f.Unit))
 }
 
 // formatNumber is [formatQuantity] with another digit for fractions that are close to 1.
