@@ -48,6 +48,10 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 		if pool.HasAssumedStartup {
 			list[i].AssumedStartupMs = pool.Scaling.StartupMs
 		}
+		if scaling := &pool.Scaling; !slices.Contains([]string{fleet.None, "schedule", "planner"}, scaling.Policy) {
+			list[i].MinInstances = scaling.Min
+			list[i].MaxInstances = scaling.MostUnder(scaling.Policy, pool.Instances)
+		}
 		if pool.HasTerms() {
 			list[i].CorrectionTerms = pool.Correction().Terms()
 		}
