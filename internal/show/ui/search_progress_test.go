@@ -55,3 +55,29 @@ func TestAWithdrawnEstimateLeavesThePage(t *testing.T) {
 
 	expect.Equal(t, "progress", text.String(), "9 simulations for setup A")
 }
+
+func TestADroppedLimitTakesEarlierFleetsOffThePage(t *testing.T) {
+	progress := searchProgress{setupLetter: "a", priorBestCost: math.Inf(1)}
+	progress.applyEvent(study.Event{Event: study.EventBest, Fleet: &study.Fleet{GPUs: 8}})
+	progress.applyEvent(study.Event{Event: study.EventAnswer, Fleet: &study.Fleet{GPUs: 8}})
+
+	var text strings.Builder
+	expect.NoError(t, progress.applyEvent(study.Event{Event: study.EventLimitDropped, Trials: 9}).Render(&text))
+
+	expect.Equal(t, "progress", text.String(), "9 simulations for setup A")
+}
+
+func TestADroppedLimitTakesEarlierTrialsOffTheCard(t *testing.T) {
+	trialAt := func(load float64) study.Event {
+		return study.Event{Event: study.EventTrial, Point: &study.Point{Load: &load, Purpose: study.Given}}
+	}
+	var setup setupResult
+	setup.applyEvent(trialAt(4))
+	setup.applyEvent(study.Event{Event: study.EventKnee, Knee: &study.Knee{Meets: new(40.0)}})
+
+	setup.applyEvent(study.Event{Event: study.EventLimitDropped})
+	setup.applyEvent(trialAt(2))
+
+	expect.Equal(t, "trials", setup.points, []study.Point{*trialAt(2).Point})
+	expect.Equal(t, "has a capacity", setup.knee != nil, false)
+}
