@@ -80,6 +80,11 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 		}
 
 		answer(r.Context(), form, out.send)
+
+		// Break the connection, or the browser would take an answer that the server's end has cut off for a whole one.
+		if r.Context().Err() != nil {
+			panic(http.ErrAbortHandler)
+		}
 	}
 }
 
@@ -291,7 +296,7 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 	for _, file := range form.filesBySlot[benchmarkFile] {
 		explained := s.explainFile(ctx, form, allSetupLetters[0], file)
 		panel = append(panel, explained.panel)
-		if file.kind == benchmarkFile && !explained.hasQueueing {
+		if file.kind == benchmarkFile && !explained.hasQueueing && !explained.isOfOtherServer {
 			loads = append(loads, explained.loads...)
 			fittable = append(fittable, file)
 		}
@@ -310,9 +315,14 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 	}
 	show(func() domUpdates { return domUpdates{"explained": panel} })
 
-	if fittable != nil && form.filesBySlot[fittedFile] == nil {
-		panel = append(panel, s.offerFit(ctx, form, fittable, loads))
-		show(func() domUpdates { return domUpdates{"explained": panel} })
+	if fittable != nil {
+		offer := s.offerFit(ctx, form, fittable, loads)
+		show(func() domUpdates {
+			form.fitIsOutdated = offer != nil
+			updates := resultUpdates(form, setups)
+			updates["explained"] = append(panel, offer)
+			return updates
+		})
 	}
 
 	simulations.Wait()

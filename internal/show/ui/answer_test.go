@@ -188,3 +188,9 @@ func TestAResultOfAFailedCommandIsNoAnswer(t *testing.T) {
 
 	wantIn(t, visibleText(s.postForm("/answer")["result-a"]), "Cannot run a trial failed")
 }
+
+func TestSetupsOfEqualCostTie(t *testing.T) {
+	got := startServer(t, fakeRunner(sweepJSON(4, true))).postForm("/answer", "b.gpu", "l4")
+
+	wantIn(t, visibleText(got["headline"]), "A and B tie for the lowest cost.")
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -82,6 +84,8 @@ type explanation struct {
 	loads        []measuredLoad
 	speedDiffers bool // the speed of a benchmark is not as expected
 	hasQueueing  bool // the benchmark's requests waited too long for a difference in speed to explain it
+
+	isOfOtherServer bool // the file names another model or engine than the setup has, so it says nothing of its speed
 }
 
 // explainFile compares a benchmark's result, an engine's log or its metrics with a setup.
@@ -113,6 +117,18 @@ func (s *Server) explainFile(
 			why = errorParagraph("This result does not say how its requests were sent. Paste the benchmark’s command too, above its output.")
 		}
 		return explanation{panel: banner(title, why, trafficButton, cmd)}
+	}
+
+	if i := slices.IndexFunc(report.Findings, namesOtherServer); i >= 0 {
+		measured := report.Findings[i].Advice
+		content := paragraph("This was measured with " + measured.Value + ", so it says nothing about the speed of setup " +
+			strings.ToUpper(setupLetter) + " (" + report.Server + ").")
+		actions := g.Group{
+			statusPill(styleUnknown, "No verdict"),
+			s.measuredServerButton(form, setupLetter, measured),
+			trafficButton,
+		}
+		return explanation{panel: banner(title, content, actions, cmd), isOfOtherServer: true}
 	}
 
 	status := statusPill(styleBad, "Not as expected")
@@ -155,9 +171,42 @@ func (s *Server) explainFile(
 	return result
 }
 
+// namesOtherServer reports whether a finding says that a measurement has another model or engine than its setup. The
+// program compares the models only once the engines agree.
+func namesOtherServer(f metrics.Finding) bool {
+	return f.Code == "description_in_doubt" && f.Advice.Value != "" &&
+		(modelField.setsKey(f.Advice.Key) || engineField.setsKey(f.Advice.Key))
+}
+
+// measuredServerButton returns the button that gives a setup the model or the engine of a measurement.
+func (s *Server) measuredServerButton(form *checkedForm, setupLetter string, measured advice.Advice) g.Node {
+	after := maps.Clone(form.formValues)
+	if engineField.setsKey(measured.Key) {
+		after.set(engineField.forSetup(setupLetter), measured.Value)
+		after.set(versionField.forSetup(setupLetter), "")
+		return setFieldsButton("Use "+measured.Value, after.changesFrom(form.formValues), h.Class("primary"))
+	}
+
+	model := s.catalogue.modelNamed(measured.Value)
+	if model == "" {
+		return pickFileButton("Choose its config.json")
+	}
+	after.set(modelField, model)
+	after.set(modelSlot.formField, "")
+	if form.describesServer(setupLetter) {
+		after.set(useFormModelField.forSetup(setupLetter), "on")
+	}
+
+	// The layout of the example suits only its own model.
+	if tp := tpField.forSetup(setupLetter); form.modelName == modelField.example && form.get(tp) == tp.example {
+		after.set(tp, "")
+	}
+	return setFieldsButton("Use "+model, after.changesFrom(form.formValues), h.Class("primary"))
+}
+
 // isContradicted reports whether a benchmark contradicts the speed at which a setup is simulated.
 func (cf *checkedForm) isContradicted(setupLetter string) bool {
-	fixedByFit := cf.usesFit(setupLetter) && !cf.filesBySlot[fittedFile][0].missesTTFT
+	fixedByFit := cf.usesFit(setupLetter) && !cf.fitIsOutdated && !cf.filesBySlot[fittedFile][0].missesTTFT
 	return cf.benchmarkDiffers && setupLetter == allSetupLetters[0] && !fixedByFit
 }
 

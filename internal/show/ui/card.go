@@ -94,7 +94,8 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 
 	return g.Group{
 		renderVerdict(style, text, renderLatencies(form, trial)...),
-		h.Div(h.Class("figures"), r.capacityTile(form), costTile(trial)),
+		r.renderFigures(form),
+		r.renderAutoscaler(),
 		r.renderThroughput(*trial, style == styleBad),
 		g.Iff(style == styleBad && trial.Attainment != nil, func() g.Node { return paragraph(r.whyItMisses(trial)) }),
 		g.Iff(r.cmdErr != nil, func() g.Node { return form.renderCommandError(r.letter, r.cmdErr) }),
@@ -188,12 +189,12 @@ func (r *setupResult) renderBatch(form *checkedForm, trial *study.Point) g.Node 
 	if trial.Job.USD != nil {
 		price = tile("cost", "Cost", page.Dollars(*trial.Job.USD), "for the whole job", tokenPriceText(trial)+" output tokens")
 	}
-	duration := tile("duration", "Duration", human.Duration(trial.Job.EndMs),
-		"on "+formatExact(*trial.GPUs)+" "+page.Plural(*trial.GPUs, "GPU"), throughputText(trial))
+	duration := tile("duration", "Duration", human.Duration(trial.Job.EndMs), "on "+gpuCountText(trial), throughputText(trial))
 
 	return g.Group{
 		verdict,
 		h.Div(h.Class("figures"), duration, price),
+		r.renderAutoscaler(),
 		h.Div(h.Class("actions"), r.moreGPUsButton()),
 		g.If(endRange != "", hint("On real servers, it likely takes "+endRange+".")),
 	}
@@ -272,7 +273,7 @@ func tile(class, name, value, unit, remark string) g.Node {
 	return h.Div(
 		h.Class(class),
 		h.Span(g.Text(name)),
-		h.B(g.Text(value), h.I(g.Text(" "+unit))),
+		h.B(g.Text(strings.ReplaceAll(value, " ", "\u00a0")+" "), h.I(g.Text(unit))),
 		h.Small(g.Text(remark)),
 	)
 }
@@ -293,12 +294,11 @@ func (r *setupResult) capacityTile(form *checkedForm) g.Node {
 	}
 }
 
-func costTile(p *study.Point) g.Node {
+func costTile(name string, p *study.Point) g.Node {
 	if p.USDPerHour == nil {
-		return tile("cost", "Cost", formatExact(*p.GPUs), page.Plural(*p.GPUs, "GPU"), "no price entered")
+		return tile("cost", name, formatGPUs(*p.GPUs), page.Plural(*p.GPUs, "GPU"), "no price entered")
 	}
-	return tile("cost", "Cost", page.Dollars(*p.USDPerHour), "an hour",
-		"for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"))
+	return tile("cost", name, page.Dollars(*p.USDPerHour), "an hour", "for "+gpuCountText(p))
 }
 
 // renderMemory shows the memory of each pool, and passes the browser's script the values used for the empty fields.
@@ -309,8 +309,11 @@ func (r *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 
 	for _, d := range r.deployments {
 		if form.describesServer(r.letter) || form.hasCorrection() || len(r.deployments) > 1 {
-			nodes = append(nodes, hint("Simulated as "+
-				human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.", d.Instances, d.Model, d.Layout, d.Rules))))
+			replicas := fmt.Sprintf("%d × %s", d.Instances, d.Model)
+			if hasScalingBounds(d) {
+				replicas += " at the start"
+			}
+			nodes = append(nodes, hint("Simulated as "+human.Join(" ", d.Name, replicas)+", "+d.Layout+", "+d.Rules+"."))
 		}
 		if d.Memory != nil {
 			memory := page.PoolMemory(d)
@@ -345,6 +348,9 @@ func (r *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 		if n > 0 {
 			used.Set(name, strconv.Itoa(n))
 		}
+	}
+	if hasScalingBounds(pool) {
+		used.Set(instancesField.name, "autoscaled")
 	}
 	return append(nodes, h.Span(h.Hidden(""), h.Data("used", used.Encode())))
 }

@@ -214,3 +214,16 @@ func TestOnlyAnOpenLayoutBecomesTheSmallestThatHoldsTheRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestACapacityStandsBesideTheCostOfItsOwnFleet(t *testing.T) {
+	const sweep = `{"points":[{"load":4,"purpose":"given","status":"ok","meets":true,"gpus":5.96,"usd_per_hour":14.9}],
+		"knees":[{"meets":61,"fails":64,"at":{"gpus":16,"usd_per_hour":40}}],
+		"deployments":[{"model":"m","instances":3,"min_instances":1,"max_instances":8}]}`
+
+	got := startServer(t, fakeRunner(sweep)).postForm("/answer")
+
+	wantIn(t, visibleText(got["result-a"]),
+		"Capacity 61 requests/s Cost at capacity $40.00 an hour for 16 GPUs",
+		"keeps 1 to 8 replicas. At your load, it runs a mean of 6 GPUs for $14.90 an hour.")
+	wantIn(t, visibleText(got["headline"]), "At 61 requests/s, the autoscaler runs 16 GPUs for $40.00 an hour.")
+}

@@ -188,20 +188,20 @@ func (cf *checkedForm) explainCommand(setupLetter string, file upload) command {
 	if file.kind == engineLog && filesOfKind(cmd.files, engineLog) != nil {
 		cmd = cf.withSetup(command{args: []string{"explain"}}, setupLetter, fields)
 	}
-
-	if cf.hasCorrection() && filesOfKind(cmd.files, deploymentFile) == nil {
-		cmd = cmd.withArgs(cf.argsFromCorrection(setupLetter)...)
-	}
-	return cf.withMeasurements(cmd, file)
+	return cf.withMeasurements(cf.withMeasuredServer(cmd, setupLetter), file)
 }
 
-// argsFromCorrection returns arguments that fill empty fields from the uploaded correction, because "reprise explain"
-// takes no correction.
-func (cf *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
+// withMeasuredServer adds arguments that fill empty fields from the form's correction, because "reprise explain" and
+// "reprise fit" take no correction.
+func (cf *checkedForm) withMeasuredServer(cmd command, setupLetter string) command {
+	if !cf.hasCorrection() || filesOfKind(cmd.files, deploymentFile) != nil {
+		return cmd
+	}
+
 	correction := cf.filesBySlot[fittedFile][0]
 	add := func(applies bool, f formField, value string) {
 		if applies && cf.get(f) == "" {
-			args = append(args, f.formatArg(value))
+			cmd = cmd.withArgs(f.formatArg(value))
 		}
 	}
 
@@ -210,7 +210,7 @@ func (cf *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
 	add(!cf.describesServer(setupLetter), tpField.forSetup(setupLetter),
 		strconv.Itoa(max(1, correction.fittedServer.TensorParallel)))
 	add(!cf.describesServer(setupLetter), engineField.forSetup(setupLetter), correction.fittedServer.Backend)
-	return args
+	return cmd
 }
 
 // readablePaths returns the paths to which a command with uploads is confined: the uploads, its output, the user's

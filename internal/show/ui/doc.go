@@ -13,6 +13,7 @@
 //	POST /fleet       the form's fields, to search for the cheapest fleet
 //	POST /upload      a file, whose kind and id are returned
 //	POST /take        the form's fields; returns the fields changed by the uploads that the query names
+//	POST /pasted/ID   returns the text of an upload that was pasted
 //	POST /keep/ID     a launch line, which is kept under the id
 //	POST /kept/ID     returns that line
 //	GET  /report/ID   the report of a folder

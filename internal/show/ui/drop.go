@@ -4,20 +4,26 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
 )
 
 // fileDrop puts the files of one drag and drop into a form.
 type fileDrop struct {
 	formValues
 	server      *Server
-	typedFields []string // the fields that the user has filled, even if with the value of the example
-	setupLetter string   // the setup that receives the files which describe a server
+	before      formValues // the form as the browser sent it
+	typedFields []string   // the fields that the user has filled, even if with the value of the example
+	setupLetter string     // the setup that receives the files which describe a server
+	isOnCard    bool       // the user has chosen that setup
+	isPasted    bool       // the upload, if any, is the new content of the box for pasted text
 	filledSlots []string
 	remarks     []string
 }
@@ -32,10 +38,16 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	drop := fileDrop{
 		formValues:  maps.Clone(formValues(r.PostForm)),
 		server:      s,
+		before:      formValues(r.PostForm),
 		typedFields: query["typed"],
 		setupLetter: query.Get("card"),
+		isPasted:    query.Has("pasted"),
 	}
-	if !slices.Contains(allSetupLetters, drop.setupLetter) {
+	if drop.isPasted {
+		s.removePasted(drop.formValues)
+	}
+	drop.isOnCard = slices.Contains(allSetupLetters, drop.setupLetter)
+	if !drop.isOnCard {
 		drop.setupLetter = drop.freeSetup()
 	}
 
@@ -50,13 +62,12 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
-	maps.DeleteFunc(drop.formValues, func(name string, values []string) bool {
-		return slices.Equal(values, r.PostForm[name])
-	})
+	s.dropDerivedValues(drop.before, drop.formValues)
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{
-		"set":    url.Values(drop.formValues).Encode(),
-		"remark": strings.Join(drop.remarks, "\n"),
+		"set":    drop.changesFrom(drop.before).Encode(),
+		"remark": strings.Join(append(drop.remarks, drop.describeReplaced(query["id"])...), "\n"),
 	}) // it fails only if the browser has left
 }
 
@@ -65,8 +76,17 @@ func (d *fileDrop) isMissing(id string) bool {
 	return !ok
 }
 
-// freeSetup chooses the setup for files that were not dropped on a card: a setup that is missing a file, or else the
-// first setup if it has neither a launch line nor files, or else [formValues.nextLetter].
+// hasLostPasted reports whether a setup was described by the pasted text that this drop replaces.
+func (d *fileDrop) hasLostPasted(setupLetter string) bool {
+	files := slices.Concat(
+		d.server.uploadsIn(d.before, serverSlot.forSetup(setupLetter)),
+		d.server.uploadsIn(d.before, settingsSlot.forSetup(setupLetter)),
+	)
+	return d.isPasted && slices.ContainsFunc(files, func(file upload) bool { return file.pasteID != "" })
+}
+
+// freeSetup chooses the setup for files that were not dropped on a card: a setup that is missing a file or has lost its
+// pasted text, or else the first setup if it has neither a launch line nor files, or else [formValues.nextLetter].
 func (d *fileDrop) freeSetup() string {
 	inputs := func(setupLetter string) []string {
 		return slices.Concat(
@@ -76,7 +96,7 @@ func (d *fileDrop) freeSetup() string {
 	}
 
 	for _, setupLetter := range d.setupLetters() {
-		if slices.ContainsFunc(inputs(setupLetter), d.isMissing) {
+		if slices.ContainsFunc(inputs(setupLetter), d.isMissing) || d.hasLostPasted(setupLetter) {
 			return setupLetter
 		}
 	}
@@ -155,7 +175,43 @@ func (d *fileDrop) applyUpload(id string, file upload) {
 		d.applyConfig(file)
 	default:
 		d.clearSetup(serverSlot.forSetup(d.setupLetter))
-		d.addToSlot(serverSlot.forSetup(d.setupLetter), id, file)
+		if d.addToSlot(serverSlot.forSetup(d.setupLetter), id, file) {
+			d.yieldToGPUs(d.deployedGPUs())
+		}
+	}
+}
+
+// deployedGPUs returns the GPU types that the compose files and manifests of the receiving setup name.
+func (d *fileDrop) deployedGPUs() (gpus []string) {
+	// The errors can be ignored, because the setup's command will report them on the card.
+	var files []manifest.File
+	for _, upload := range filesOfKind(d.server.uploadsIn(d.formValues, serverSlot.forSetup(d.setupLetter)), deploymentFile) {
+		if file, err := manifest.Open(upload.path); err == nil {
+			files = append(files, file)
+		}
+	}
+	if files == nil {
+		return nil
+	}
+
+	deployment, err := manifest.Read(files, "")
+	if err != nil {
+		return nil
+	}
+
+	for _, site := range deployment.Sites {
+		gpus = page.AppendNew(gpus, site.GPU)
+	}
+	return gpus
+}
+
+// yieldToGPUs empties the GPU of the receiving setup, and its price, if the new files name another GPU.
+func (d *fileDrop) yieldToGPUs(gpus []string) {
+	gpu := gpuField.forSetup(d.setupLetter)
+	isOther := func(name string) bool { return gpuNamed(name) != gpuNamed(d.get(gpu)) }
+	if slices.ContainsFunc(gpus, isOther) {
+		d.set(gpu, "")
+		d.set(priceField.forSetup(d.setupLetter), "")
 	}
 }
 
@@ -188,7 +244,8 @@ func (d *fileDrop) clearExamplesFor(correction upload) {
 }
 
 // clearSetup empties the setup's fields before it receives its first file of this drop, unless that file replaces one
-// that is missing from slot. A GPU and a price that the user has entered stay.
+// that is missing from slot. A GPU and a price that the user has entered stay, unless the setup is only replaced because
+// no card is free.
 func (d *fileDrop) clearSetup(slot uploadSlot) {
 	setupLetter := d.setupLetter
 	hasBegun := slices.Contains(d.filledSlots, serverSlot.forSetup(setupLetter).name) ||
@@ -197,8 +254,10 @@ func (d *fileDrop) clearSetup(slot uploadSlot) {
 		return
 	}
 
+	// A new version of the pasted text is still for the same machine.
+	isEvicted := !d.isOnCard && setupLetter != allSetupLetters[0] && !d.hasLostPasted(setupLetter)
 	for _, f := range slices.Concat(setupFields, sourceFields) {
-		if f.name == gpuField.name || f.name == priceField.name {
+		if !isEvicted && (f.name == gpuField.name || f.name == priceField.name) {
 			d.clearExamples(f.forSetup(setupLetter))
 		} else {
 			d.set(f.forSetup(setupLetter), "")
@@ -220,6 +279,11 @@ func (d *fileDrop) applyConfig(file upload) {
 	d.clearSetup(slot)
 	d.clearExamples(modelField)
 	d.filledSlots = append(d.filledSlots, slot.name)
+	for _, setting := range file.settings {
+		if gpuField.setsKey(setting.Key) {
+			d.yieldToGPUs([]string{gjson.ParseBytes(setting.Value).String()})
+		}
+	}
 
 	hasTrace := slices.ContainsFunc(file.settings, func(setting study.Member) bool {
 		return setting.Key == "trace.path"

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 )
 
@@ -163,4 +166,67 @@ func TestABenchmarkAfterAnEnginesLogIsABenchmark(t *testing.T) {
 	got := s.postUpload("terminal", string(log)+string(result))
 
 	wantIn(t, got, `"kind":"benchmark"`)
+}
+
+func TestTheLastFileDecidesAndThePageSaysWhatItReplaced(t *testing.T) {
+	onH100, err := os.ReadFile("../../../examples/deployments/kubernetes.yaml")
+	mustSucceed(t, err)
+
+	for _, c := range []struct {
+		form, file           string
+		wantSet, wantRemarks []string
+	}{
+		{
+			form: "a.gpu=l4&a.price=1", file: string(onH100),
+			wantSet:     []string{"a.gpu=&", "a.price=&"},
+			wantRemarks: []string{"new.yaml replaced “GPU” (l4), “$/GPU-hour” (1) in setup A."},
+		},
+		{
+			form: "a.gpu=H100&a.price=1", file: string(onH100), // the same GPU keeps its price
+		},
+		{
+			form: "a.line=vllm serve m&b.gpu=l4&c.gpu=l4&c.price=1&c.line=vllm serve n", file: composeYAML,
+			wantSet:     []string{"c.gpu=&", "c.price=&"},
+			wantRemarks: []string{"new.yaml replaced the launch line, “GPU” (l4), “$/GPU-hour” (1) in setup C."},
+		},
+		{
+			form: "a.gpu=H100&a.price=1&ttft=300", file: "latency: {gpu: l4}\nsla: {ttft_ms: 9}",
+			wantSet:     []string{"a.gpu=l4&", "a.price=&"},
+			wantRemarks: []string{"“GPU” (H100), “$/GPU-hour” (1) in setup A.", "new.yaml replaced “First token (TTFT)” (300)."},
+		},
+	} {
+		s := startServer(t, fakeRunner("{}"))
+		form, err := url.ParseQuery(c.form)
+		mustSucceed(t, err)
+		_, id := s.dropFile("new.yaml", c.file)
+
+		reply := s.postForm("/take?id="+id, pairsOf(form)...)
+
+		wantIn(t, reply["set"], c.wantSet...)
+		wantIn(t, reply["remark"], c.wantRemarks...)
+		if c.wantRemarks == nil && reply["remark"] != "" {
+			t.Errorf("%s: %s", c.form, reply["remark"])
+		}
+	}
+}
+
+func TestAConfigurationAsksForItsTraceByNameUntilItIsRemoved(t *testing.T) {
+	s := startServer(t, fakeRunner("{}"))
+
+	got := s.postForm("/answer", s.formAfterDrop("", "trace: {path: logs/requests.csv}")...)
+
+	wantIn(t, visibleText(got["headline"]), "takes its traffic from requests.csv")
+	wantIn(t, buttonSettings(got["file-a.settings"])[0].Encode(), "axis=rate", "&log=")
+}
+
+func TestOnlyPastedTextIsSentBack(t *testing.T) {
+	s := startServer(t, fakeRunner("{}"))
+	_, fileID := s.dropFile("log", "a file")
+	_, reply := s.sendRequest(s.newRequest("POST", "/upload?name=pasted.txt&pasted", strings.NewReader("a text")))
+
+	for id, want := range map[string]string{fileID: "", gjson.Get(reply, "id").Str: "a text"} {
+		_, got := s.sendRequest(s.newRequest("POST", "/pasted/"+id, nil))
+
+		expect.Same(t, "text", got, want)
+	}
 }

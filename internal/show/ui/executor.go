@@ -100,6 +100,20 @@ type commandError struct {
 
 func (e *commandError) Error() string { return e.Message }
 
+// withoutLinesOn returns the error without the lines that name a temporary file, which mean nothing to the user.
+func (e *commandError) withoutLinesOn(path string) *commandError {
+	strip := func(text string) string {
+		lines := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.Contains(line, path) })
+		return cmp.Or(strings.Join(lines, "\n"), text)
+	}
+
+	e.Message = strip(e.Message)
+	for i := range e.Problems {
+		e.Problems[i].Text = strip(e.Problems[i].Text)
+	}
+	return e
+}
+
 // fieldError returns an error about a field, or about no single field if field is "".
 func fieldError(field, format string, args ...any) *commandError {
 	return &commandError{Failure: study.Failure{Message: fmt.Sprintf(format, args...)}, field: field}

@@ -32,6 +32,7 @@ const (
 type upload struct {
 	kind, name, path string
 	checksum         [sha256.Size]byte
+	pasteID          string // the id of the pasted text that this is or was read from; "" for a file
 
 	numTasks, numCalls int  // of a log
 	lacksTimes         bool // the log lacks arrival times
@@ -46,9 +47,11 @@ type upload struct {
 	fittedServer           timing.Deployment // the server that a correction was measured on
 	hasConfigWarning       bool              // the fit warned that its server may be described wrongly
 	missesTTFT             bool              // the fit did not reproduce the measured TTFT
-	fitCommand             *command          // the command that wrote the fit; nil if the user uploaded it
+	fittedDigest           string            // identifies the measurements of a fit
+	origin                 *fitOrigin        // nil for a fit that the user has uploaded
 	script                 string
 	settings               study.Object
+	traceNames             []string // the files that a configuration names as its trace
 }
 
 // handleUpload stores a file, and answers with its kind and its id.
@@ -61,6 +64,10 @@ func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 		name: path.Base(r.URL.Query().Get("name")),
 		path: filepath.Join(s.tempDir, id),
 	}
+	if r.URL.Query().Has("pasted") {
+		file.pasteID = id
+	}
+
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxUploadBytes))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		http.Error(w, fmt.Sprintf(

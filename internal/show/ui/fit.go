@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"math"
 	"net/url"
 	"os"
@@ -15,6 +16,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
@@ -52,9 +54,31 @@ func (v formValues) fitScope(fitted upload) formValues {
 	return scope
 }
 
-// offerFit fits the first setup to benchmarks or metrics, and returns a panel whose button applies the correction.
+// fitOrigin says from what the page has made a fit. The fit leaves the form with these inputs.
+type fitOrigin struct {
+	command       command
+	isOfMetrics   bool
+	inputIDs      []string   // see [Server.measurementIDs]
+	labels        string     // the value of matchField
+	filledTraffic formValues // the fields that were filled from the benchmark
+}
+
+// measurementIDs returns the uploads that a fit depends on: the benchmarks, and for a fit to metrics also those.
+func (s *Server) measurementIDs(form formValues, withMetrics bool) []string {
+	return lists.Filter(slices.Concat(form.uploadIDs(benchmarkSlot), form.uploadIDs(logSlot)), func(id string) bool {
+		file, _ := s.uploads.get(id)
+		return file.kind == benchmarkFile || (withMetrics && file.isPrometheus)
+	})
+}
+
+// isOriginOf reports whether a form still has the measurements of a fit, and no others.
+func (s *Server) isOriginOf(form formValues, origin *fitOrigin) bool {
+	return slices.Equal(s.measurementIDs(form, origin.isOfMetrics), origin.inputIDs)
+}
+
+// offerFit fits the first setup to benchmarks or metrics, and returns a panel whose button applies the correction. It
+// returns nil if the form's correction comes from these measurements already.
 func (s *Server) offerFit(ctx context.Context, form *checkedForm, measurements []upload, loads []measuredLoad) g.Node {
-	const title = "The predictions below do not use your measurement yet"
 	setupLetter := allSetupLetters[0]
 	fields := withoutFields(setupFields, priceField)
 	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
@@ -62,31 +86,57 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, measurements [
 		fields = metricsServerFields()
 		text = "If these metrics come from setup A, Reprise can fit its speed to them."
 	}
-	cmd := form.withMeasurements(form.serverCommand("fit", setupLetter, fields...), measurements...)
 
-	// The id derives from the command, so that the same fit is found among the uploads and does not run again.
-	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(cmd.cacheKey())))
+	// After the page's own fit, setup A is free to differ from the measured server. Only other labels choose other metrics.
+	oldFit, hasOldFit := s.uploads.get(form.get(fittedSlot.formField))
+	if old := oldFit.origin; old != nil && s.isOriginOf(form.formValues, old) &&
+		(!old.isOfMetrics || old.labels == form.get(matchField)) {
+		return nil
+	}
+
+	cmd := form.withMeasuredServer(form.serverCommand("fit", setupLetter, fields...), setupLetter)
+	cmd = form.withMeasurements(cmd, measurements...)
+	origin := &fitOrigin{
+		command:       cmd.withArgs("--out=" + fittedName),
+		isOfMetrics:   measurements[0].isPrometheus,
+		inputIDs:      s.measurementIDs(form.formValues, measurements[0].isPrometheus),
+		labels:        form.get(matchField),
+		filledTraffic: formValues{},
+	}
+	filledLabels := form.completeTraffic(origin.filledTraffic, loads)
+
+	// The id derives from the origin, so that the same fit is found among the uploads and does not run again.
+	id := fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, cmd.cacheKey(), origin.inputIDs, origin.filledTraffic)))
 	file, isCached := s.uploads.get(id)
 	if !isCached {
 		var err error
 		file, err = s.runFit(ctx, cmd)
 		if err != nil {
-			return banner(title, form.renderCommandError(setupLetter, asCommandError(err)), nil, *file.fitCommand)
+			why := form.renderCommandError(setupLetter, asCommandError(err))
+			return banner("The speed of setup A cannot be fitted to your measurement", why, nil, origin.command)
 		}
+		file.origin = origin
 		s.uploads.put(id, file, minUploadBytes)
+	}
+	if hasOldFit && oldFit.fittedDigest == file.fittedDigest {
+		return nil
 	}
 
 	changes := form.fitScope(file)
 	changes.set(fittedSlot.formField, id)
-	if filled := form.completeTraffic(changes, loads); filled != nil {
+	maps.Copy(changes, origin.filledTraffic)
+	if hasOldFit {
+		text += " That replaces " + oldFit.name + ", which comes from another measurement."
+	}
+	if filledLabels != nil {
 		text += " Your traffic has the benchmark’s mean lengths, so this also takes " +
-			page.ListOf(filled) + " from the benchmark."
+			page.ListOf(filledLabels) + " from the benchmark."
 	}
 	return banner(
-		title,
+		"The predictions below do not use your measurement yet",
 		paragraph(text),
 		setFieldsButton("Use the measured speed", url.Values(changes), h.Class("primary")),
-		*file.fitCommand,
+		origin.command,
 	)
 }
 
@@ -117,15 +167,11 @@ func (cf *checkedForm) completeTraffic(changes formValues, loads []measuredLoad)
 
 // runFit runs a "reprise fit" command, and returns its correction as if it had been uploaded.
 func (s *Server) runFit(ctx context.Context, cmd command) (upload, error) {
-	file := upload{
-		name:       fittedName,
-		path:       filepath.Join(s.tempDir, rand.Text()),
-		fitCommand: new(cmd.withArgs("--out=" + fittedName)),
-	}
+	file := upload{name: fittedName, path: filepath.Join(s.tempDir, rand.Text())}
 	cmd.outPath = file.path
 	if _, err := s.executor.runCommand(ctx, cmd.withArgs("--out="+cmd.outPath, "--json"), nil); err != nil {
 		os.Remove(file.path)
-		return file, err
+		return file, asCommandError(err).withoutLinesOn(file.path)
 	}
 
 	// The correction's findings name the measurements, so replace their temporary paths by the user's file names.

@@ -2,16 +2,19 @@ package ui
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-const doubtedFit = `{"schema":"reprise.latency","settings":{"gpu":"l4","model_name":"qwen3-32b"},"findings":[{"code":"description_in_doubt"}]}`
+const doubtedFit = `{"schema":"reprise.latency","settings":{"gpu":"l4","model_name":"qwen3-32b"},"findings":[{"code":"description_in_doubt"}],"digest":"one"}`
 
 // fakeFitRunner is a program that takes any file for a benchmark, and whose fits are in doubt.
 func fakeFitRunner(explanation string) Runner {
@@ -108,4 +111,72 @@ func TestTheSetupsTakeTheTrafficOfABenchmark(t *testing.T) {
 
 		expect.Says(t, c.form, visibleText(got["commands"]), c.want)
 	}
+}
+
+// withValues returns a form, which is pairs of a field and its value, with some fields changed.
+func withValues(form []string, changes url.Values) []string { return append(form, pairsOf(changes)...) }
+
+func TestAFitAndItsTrafficGoWithTheirBenchmark(t *testing.T) {
+	s := startServer(t, fakeFitRunner(`{"normal":false,"loads":[{"traffic":{"trace.input":1000,"trace.output":200,"trace.spread":0}}]}`))
+	form := s.formAfterDrop("a.gpu=l4", "a result")
+	offers := buttonSettings(s.postForm("/answer", form...)["explained"])
+	form = withValues(form, offers[len(offers)-1])
+	fitted := s.postForm("/answer", form...)
+	wantIn(t, visibleText(fitted["commands"]), "--fitted", "trace.spread=0")
+
+	_, secondID := s.dropFile("second", "another result")
+	taken := s.postForm("/take?id="+secondID, form...)
+	added, err := url.ParseQuery(taken["set"])
+	mustSucceed(t, err)
+	wantIn(t, taken["remark"], "fitted.json is no longer used")
+
+	removed := buttonSettings(fitted["file-benchmark"])[0]
+	for name, changes := range map[string]url.Values{"added": added, "removed": removed} {
+		commands := visibleText(s.postForm("/answer", withValues(form, changes)...)["commands"])
+
+		expect.Same(t, name+": has the fit", strings.Contains(commands, "--fitted"), false)
+		expect.Same(t, name+": has its traffic", strings.Contains(commands, "trace.spread"), false)
+	}
+}
+
+func TestACorrectionOfAnotherMeasurementDoesNotExcuseABenchmark(t *testing.T) {
+	s := startServer(t, fakeFitRunner(`{"normal":false}`))
+	otherFit := strings.Replace(doubtedFit, `"one"`, `"another"`, 1)
+
+	got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4", "a result", otherFit)...)
+
+	wantIn(t, visibleText(got["headline"]), "Your benchmark contradicts")
+	wantIn(t, visibleText(got["explained"]), "That replaces file1", "Use the measured speed")
+}
+
+func TestABenchmarkOfAnotherServerOffersThatServerAndNoFit(t *testing.T) {
+	for _, c := range []struct {
+		key, value string
+		want       url.Values
+	}{
+		{key: modelField.configKey, value: "llama-3.1-8b", want: url.Values{"model": {"llama-3.1-8b"}, "config": {""}, "a.tp": {""}}},
+		{key: engineField.configKey, value: "sglang", want: url.Values{"a.engine": {"sglang"}}},
+	} {
+		s := startServer(t, fakeFitRunner(fmt.Sprintf(
+			`{"normal":false,"findings":[{"code":"description_in_doubt","advice":{"key":%q,"value":%q}}]}`, c.key, c.value)))
+
+		got := s.postForm("/answer", s.formAfterDrop("", "a result")...)
+
+		expect.Equal(t, "buttons", buttonSettings(got["explained"]), []url.Values{c.want})
+		wantIn(t, visibleText(got["headline"]), "not measured")
+	}
+}
+
+func TestARefusedFitSaysWhyAndNamesNoTemporaryFile(t *testing.T) {
+	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+		if args[0] != "fit" {
+			return fakeFitRunner(`{"normal":false}`)(ctx, args, stdin, stdout, stderr)
+		}
+		text := "it is too slow.\n" + flagValue(args, "out") + " was not written."
+		return json.NewEncoder(stdout).Encode(study.Failure{Schema: study.FailureSchema, Problems: []study.Problem{{Text: text}}})
+	})
+
+	got := visibleText(s.postForm("/answer", s.formAfterDrop("", "a result")...)["explained"])
+
+	wantIn(t, got, "cannot be fitted to your measurement It is too slow. Command line")
 }

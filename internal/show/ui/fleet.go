@@ -266,7 +266,8 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 		}
 		content = append(content,
 			paragraph(outcome.namedFields(w.search.setupLetter).rewordForPage(w.description(), advice.Advice{})),
-			outcome.renderCautions(w.search.setupLetter, w.search.recommendation.Findings))
+			outcome.renderCautions(w.search.setupLetter, w.search.recommendation.Findings),
+			w.search.renderLaunch())
 		if sameCardIndex < 0 {
 			actions = g.Group{outcome.useFleetButton("Use this fleet", w.cardValues, h.Class("primary"))}
 			commands = append(commands, w.form.sweepCommand(w.setupResult))

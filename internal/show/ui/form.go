@@ -175,7 +175,7 @@ func uploadControls() g.Node {
 			h.Placeholder("vllm bench serve …\n== Serving Benchmark Result =="),
 		),
 	)
-	errorLine := h.P(h.ID("upload"), h.Class("problem"), h.Role("alert"))
+	errorLine := h.P(h.ID("upload"), h.Class("problem caution"), h.Role("alert"))
 
 	return g.Group{dropZone, pasteFold, errorLine}
 }

@@ -132,6 +132,7 @@ type checkedForm struct {
 	rebuiltTraffic *rebuiltTraffic   // nil unless the traffic comes from servers' counters
 
 	benchmarkDiffers bool // a benchmark lies outside the range expected of the first setup
+	fitIsOutdated    bool // the correction does not come from the form's measurements
 }
 
 // validateForm requires models and GPUs to be names from the catalogue, because their flags also accept paths.

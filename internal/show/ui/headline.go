@@ -87,7 +87,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	}
 
 	if form.isContradicted(setups[0].letter) {
-		if form.usesFit(setups[0].letter) {
+		if form.usesFit(setups[0].letter) && !form.fitIsOutdated {
 			return headlineText("The fit does not reproduce your benchmark",
 				"Speed alone does not explain its TTFT. Setup A says which settings to check.")
 		}
@@ -96,8 +96,11 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	}
 
 	trial := setup.trialAtUserLoad()
-	fleet := fmt.Sprintf("Setup %s (%s × %s)",
-		strings.ToUpper(setup.letter), formatExact(*trial.GPUs), strings.ToUpper(setup.gpu(form)))
+	gpus := formatGPUs(*trial.GPUs) + " × " + strings.ToUpper(setup.gpu(form))
+	if setup.isAutoscaled() {
+		gpus += ", autoscaled"
+	}
+	fleet := fmt.Sprintf("Setup %s (%s)", strings.ToUpper(setup.letter), gpus)
 	load := form.loadText(form.userLoad())
 	model := human.Join(" in ",
 		form.modelDisplayName(setup.letter, setup.deployments[0].Model),
@@ -133,11 +136,39 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
 	if len(setups) > 1 {
-		advantage := map[bool]string{true: "is the cheapest", false: "needs the least GPU time"}[byPrice]
-		basis += fmt.Sprintf(" Of the setups that %s, %s %s.",
-			form.goalText(), strings.ToUpper(setup.letter), advantage)
+		basis += " Of the setups that " + form.goalText() + ", " + describeCheapest(setups, setup, byPrice) + "."
 	}
-	return headlineText(title, human.Join(" ", setup.headline, basis))
+	return headlineText(title, human.Join(" ", setup.headline, setup.capacityCostText(form), basis))
+}
+
+// describeCheapest names the best setup, and with it the others that meet the SLO at the same cost.
+func describeCheapest(setups []*setupResult, best *setupResult, byPrice bool) string {
+	// Costs that read the same on the cards count as equal.
+	costText := func(setup *setupResult) string {
+		usd, size := setup.cost()
+		if byPrice {
+			return page.Dollars(usd)
+		}
+		return human.Short(size)
+	}
+
+	var letters []string
+	for _, setup := range simulatedSetups(setups) {
+		if setup.meetsSLO() && costText(setup) == costText(best) {
+			letters = append(letters, strings.ToUpper(setup.letter))
+		}
+	}
+
+	switch names := page.ListOf(letters); {
+	case len(letters) > 1 && byPrice:
+		return names + " tie for the lowest cost"
+	case len(letters) > 1:
+		return names + " tie for the least GPU time"
+	case byPrice:
+		return names + " is the cheapest"
+	default:
+		return names + " needs the least GPU time"
+	}
 }
 
 // priceText continues a sentence with the price of an hour, or with the duration and the price of a job.

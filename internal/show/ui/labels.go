@@ -23,7 +23,9 @@ const (
 var (
 	// settingName also matches a user's quoted text as a whole, so that nothing inside it counts as a name.
 	settingName = lazyregexp.New(quotedPattern + "|" + assignmentPattern + "|" + flagPattern + "|" + keyPattern)
-	plainWord   = lazyregexp.New(`^[a-z]+$`)
+	// flagValueGap matches what separates two flags of one command line: at most a value with a digit, such as fp8.
+	flagValueGap = lazyregexp.New(`^( \S*\d\w*%?)? $`)
+	plainWord    = lazyregexp.New(`^[a-z]+$`)
 )
 
 // namedFields indexes the fields of a setup by key and by flag. It omits flags such as --tp if a launch line or a
@@ -52,7 +54,21 @@ func (fields fieldsByName) keepOnlyFlags() {
 // rewordForPage removes the command-line advice from the message of a finding or an error, and replaces flags and keys
 // with the labels of their fields.
 func (fields fieldsByName) rewordForPage(message string, a advice.Advice) string {
-	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), fields.label)
+	return settingName.ReplaceAllStringFunc(fields.joinFlags(a.RemoveFrom(message)), fields.label)
+}
+
+// joinFlags puts "and" between flags that follow each other as on a command line, if labels will replace either.
+func (fields fieldsByName) joinFlags(message string) string {
+	mentions := settingName.FindAllStringIndex(message, -1)
+	for i := len(mentions) - 1; i > 0; i-- {
+		previous, next := message[mentions[i-1][0]:mentions[i-1][1]], message[mentions[i][0]:mentions[i][1]]
+		areFlags := strings.HasPrefix(previous, "--") && strings.HasPrefix(next, "--")
+		getsLabel := fields.label(previous) != previous || fields.label(next) != next
+		if start := mentions[i][0]; areFlags && getsLabel && flagValueGap.MatchString(message[mentions[i-1][1]:start]) {
+			message = message[:start] + "and " + message[start:]
+		}
+	}
+	return message
 }
 
 // label returns the text that replaces a match of [settingName] on the page.

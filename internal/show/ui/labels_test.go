@@ -21,6 +21,7 @@ func TestAnErrorNamesFieldsAndLosesOnlyItsAdvice(t *testing.T) {
 		{study.Problem{Key: "a.b", Text: "a.b: did you mean engine.dp_size?"}, "a.b: did you mean engine.dp_size?"},
 		{study.Problem{Text: "No.\n  Use --set engine.kv_cache_memory_bytes=2147483648."}, "No. Use “KV cache size” 2."},
 		{study.Problem{Text: "No.\n  Add --set a.b=true."}, "No. Add “a.b: true” in a configuration file."},
+		{study.Problem{Text: "No.\n  Use --weights int4 --tp 2 --max-model-len 8192, or wait."}, "No. Use “Weights” int4 and “Tensor parallel” 2 and “Max context” 8192, or wait."},
 		{study.Problem{Text: "No.\n  Lower --rate instead."}, "No. Lower “Your peak load” instead."},
 		{study.Problem{Text: "No.\n  Wait, or add --rows plain."}, "No. Wait, or add --rows plain."},
 		{study.Problem{Text: "No.\n  Add --a.\n  Wait.\n  Add --b.", Advice: advice.On("", "Add --a.\nAdd --b.")}, "No. Wait."},

@@ -53,5 +53,5 @@ func (r formRenderer) otherGPUsSection() g.Node {
 		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node {
 			return r.fieldGrid([]formField{other.gpu, other.price}, "")
 		})),
-		r.fieldGrid([]formField{marginField}, ""))
+		r.control(marginField, ""))
 }

@@ -172,7 +172,7 @@ func (c command) render(mark g.Node) g.Node {
 func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
 	return h.Section(h.Class("panel"), h.H2(g.Text("The same on the command line")),
 		g.Map(form.filesBySlot[fittedFile], func(file upload) g.Node {
-			return g.Iff(file.fitCommand != nil, func() g.Node { return file.fitCommand.render(nil) })
+			return g.Iff(file.origin != nil, func() g.Node { return file.origin.command.render(nil) })
 		}),
 		g.Iff(form.rebuiltTraffic != nil, func() g.Node {
 			return form.rebuiltTraffic.command.render(nil)

@@ -41,6 +41,7 @@ type fleetSearch struct {
 
 	reportID       string
 	recommendation study.Recommendation
+	launchScript   string // "" without a best fleet
 	err            error
 }
 
@@ -167,6 +168,9 @@ func (s *Server) runSearch(ctx context.Context, search *fleetSearch, onEvent fun
 		os.RemoveAll(dir)
 		return
 	}
+
+	script, _ := os.ReadFile(filepath.Join(dir, study.LaunchFile)) // a search without a fleet writes none
+	search.launchScript = string(cmd.restoreFileNames(script))
 	s.searchDirs.put(search.reportID, dir, 1)
 }
 

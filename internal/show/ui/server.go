@@ -148,6 +148,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /fleet", s.streamingHandler(s.streamFleetSearch))
 	mux.HandleFunc("POST /upload", s.handleUpload)
 	mux.HandleFunc("POST /take", s.handleTake)
+	mux.HandleFunc("POST /pasted/{id}", s.handleLoadPasted)
 	mux.HandleFunc("POST /keep/{id}", s.handleSaveLine)
 	mux.HandleFunc("POST /kept/{id}", s.handleLoadLine)
 	return mux
@@ -169,7 +170,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			http.Error(w, "Open the address that reprise ui printed, which begins with http://"+s.host+".",
 				http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && !hasToken:
-			http.Error(w, "Open the whole address that reprise ui printed, with the part after the #.",
+			http.Error(w, "Open the whole address that reprise ui printed, with the part after the #. Then open this link again.",
 				http.StatusUnauthorized)
 		default:
 			next.ServeHTTP(w, r)

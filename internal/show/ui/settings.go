@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -84,7 +85,13 @@ func (s *Server) applySettings(form formValues, setupLetter string, source uploa
 	uploadID := ""
 	if extraSettings != nil || source.kind == settingsFile {
 		uploadID = rand.Text()
-		stored := upload{kind: source.kind, name: source.name, settings: extraSettings}
+		stored := upload{
+			kind:       source.kind,
+			name:       source.name,
+			pasteID:    source.pasteID,
+			settings:   extraSettings,
+			traceNames: source.traceNames,
+		}
 		s.uploads.put(uploadID, stored, maxFormBytes)
 	}
 	form.set(settingsSlot.forSetup(setupLetter).formField, uploadID)
@@ -103,8 +110,11 @@ func (s *Server) importConfig(form formValues, setupLetter string, file upload) 
 			ignoredKeys = append(ignoredKeys, setting.Key)
 		case keys.Within(setting.Key, "trace.path"):
 			// The page does not open this path. An unknown upload id makes it ask for the trace.
-			traceID := cmp.Or(form.get(logSlot.formField), "missing")
+			traceID := cmp.Or(form.get(logSlot.formField), missingTraceID)
 			form.set(logSlot.formField, traceID)
+			for _, tracePath := range gjson.ParseBytes(setting.Value).Array() {
+				file.traceNames = append(file.traceNames, path.Base(tracePath.String()))
+			}
 		case slices.Contains([]string{byRate, byConcurrency, byUsers}, loadKind):
 			form.set(loadKindField, loadKind)
 			form.set(loadField, value)

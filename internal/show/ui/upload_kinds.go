@@ -1,18 +1,23 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/questions/inputs"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/sheet"
@@ -78,6 +83,7 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 	case fittedFile:
 		file.fittedModel = gjson.GetBytes(text, "settings.model_name").Str
 		file.fittedGPU = gjson.GetBytes(text, "settings.gpu").Str
+		file.fittedDigest = gjson.GetBytes(text, "digest").Str
 		file.missesTTFT = gjson.GetBytes(text, `findings.#(code=="ttft_unexplained")`).Exists()
 		file.hasConfigWarning = gjson.GetBytes(text, `findings.#(code=="description_in_doubt")`).Exists()
 
@@ -135,11 +141,20 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		file.columns, file.missingRoles = unknownColumns(file.path)
 		file.lacksTimes = slices.Contains(file.missingRoles, timeColumn)
 		if file.columns == nil {
-			return errors.New(formValues{}.errorText(allSetupLetters[0], asCommandError(err)))
+			return cmp.Or(measurement.UnsupportedFormatError(file.name, text), withoutCommandLines(err))
 		}
 	}
 	return nil
 }
+
+// withoutCommandLines returns a reader's error without the remedies that need a flag or another command.
+func withoutCommandLines(err error) error {
+	fact, remedies, _ := strings.Cut(err.Error(), "\n")
+	pageRemedies := slices.DeleteFunc(strings.Split(remedies, "\n"), commandLineWords.MatchString)
+	return errors.New(human.Join("\n", fact, strings.Join(pageRemedies, "\n")))
+}
+
+var commandLineWords = lazyregexp.New(`\s` + flagPattern + `|\breprise catalog\b`)
 
 func hasStartupLines(path string) bool {
 	log, err := enginelog.Open(path)

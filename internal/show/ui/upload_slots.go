@@ -13,6 +13,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // uploadSlot is a hidden field that holds the ids of uploads, separated by commas.
@@ -54,6 +55,9 @@ var (
 	}
 )
 
+// missingTraceID stands in logSlot for the trace that a configuration names, until the user drops it.
+const missingTraceID = "missing"
+
 func (s uploadSlot) forSetup(letter string) uploadSlot {
 	s.formField = s.formField.forSetup(letter)
 	return s
@@ -86,6 +90,11 @@ func missingInputError(field, format string, args ...any) *commandError {
 func (s *Server) resolveFiles(form *checkedForm) *commandError {
 	for _, slot := range form.uploadSlots() {
 		for _, id := range form.uploadIDs(slot) {
+			if traces := s.namedTraces(form.formValues); id == missingTraceID && traces != nil {
+				return missingInputError("", "The configuration takes its traffic from %s. Drop that on the page too.",
+					page.ListOf(traces))
+			}
+
 			file, ok := s.uploads.get(id)
 			if !ok || !slices.Contains(slot.kinds, file.kind) {
 				return missingInputError("",
@@ -145,8 +154,9 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 			columns = append(columns,
 				lists.Filter(file.columns, func(name string) bool { return !slices.Contains(columns, name) })...)
 			chips = append(chips,
-				fileChip(slot.label, file.name, v.removalChanges(slot, id)),
+				fileChip(slot.label, file.name, s.removalChanges(v, slot, id)),
 				g.If(file.isPrometheus, h.Span(h.Hidden(""), h.Class("labelled"))),
+				g.If(file.pasteID != "", h.Span(h.Hidden(""), h.Data("pasted", file.pasteID))),
 			)
 		}
 		updates["file-"+slot.name] = chips
@@ -163,29 +173,6 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 		updates[f.name] = renderOptions(slices.Concat(f.options, plainOptions(columns...)), v.get(f))
 	}
 	return updates
-}
-
-// removalChanges returns the field values that remove an upload from a slot, and reset the fields that depend on it.
-func (v formValues) removalChanges(slot uploadSlot, id string) url.Values {
-	remainingIDs := slices.DeleteFunc(v.uploadIDs(slot), func(other string) bool { return other == id })
-	changes := url.Values{slot.name: {strings.Join(remainingIDs, ",")}}
-	if slot.name == modelSlot.name && len(remainingIDs) == 0 { // otherwise the setups would serve the example model
-		for _, setupLetter := range v.setupLetters() {
-			changes.Set(useFormModelField.forSetup(setupLetter).name, "")
-		}
-	}
-	if slot.name != logSlot.name || len(remainingIDs) > 0 {
-		return changes
-	}
-
-	// The last log is gone, so reset the fields that depend on a log.
-	for _, f := range logFields {
-		changes.Set(f.name, "")
-	}
-	if v.loadKind() == byScale {
-		changes.Set(loadKindField.name, byRate)
-	}
-	return changes
 }
 
 // fileChip shows an input's name, or "missing" if name is "", with a button that applies removalChanges.

@@ -52,7 +52,7 @@ async function until(holds) {
 
 async function picture(name) {
   if (!process.env.SCREENSHOTS) return
-  for (const [colorScheme, width] of [['dark', 390], ['light', 390], ['dark', 1400], ['light', 1400]]) {
+  for (const [colorScheme, width] of [['dark', 390], ['light', 390], ['light', 1280], ['dark', 1400], ['light', 1400]]) {
     await page.emulateMedia({ colorScheme })
     await page.setViewportSize({ width, height: 900 })
     await page.screenshot({ path: join(process.env.SCREENSHOTS, `ui ${name} ${colorScheme} ${width}.png`), fullPage: true, animations: 'disabled' })
@@ -88,7 +88,7 @@ const drop = files => change(() => page.evaluate(files => {
 const table = (head, row) => [head, ...Array.from({ length: 200 }, (_, i) => row(i))].join('\n')
 
 async function namesNoFlag() {
-  const words = await page.locator('#headline, #upload, .result, .banner > :first-child').allTextContents()
+  const words = await page.locator('#headline, #upload, .result, .banner > :first-child > :not(.launch)').allTextContents()
   assert.doesNotMatch(words.join('\n'), /\s--[a-z]|reprise fit|link_gbps|other trial|\bcards?\b|\b(engine|latency|trace|cluster|arrival|metrics)\.[a-z]/)
 }
 
@@ -141,6 +141,30 @@ async function cardMatchesCommand() {
     `$${knee.at.usd_per_million_output_tokens.toPrecision(3)} per million`, `${given.output_throughput_tok_s.toFixed(0)} output tokens/s`,
   ]) assert(card.includes(figure), `${figure} is not in: ${card}`)
 }
+
+const BENCHMARK_COMMAND = 'vllm bench serve --model meta-llama/Llama-3.1-8B-Instruct --dataset-name random --max-concurrency 16'
+
+/** A benchmark of Llama-3.1-8B, whose 64 requests run in four rounds. */
+function benchmark(tpotMs) {
+  const ttftMs = 30 * tpotMs
+  return `${BENCHMARK_COMMAND}
+============ Serving Benchmark Result ============
+Successful requests: 64
+Maximum request concurrency: 16
+Benchmark duration (s): ${4 * (ttftMs + 127 * tpotMs) / 1000}
+Total input tokens: 32768
+Total generated tokens: 8192
+Median TTFT (ms): ${ttftMs}
+Median TPOT (ms): ${tpotMs}
+`
+}
+
+async function paste(text) {
+  if (await page.isHidden('#paste')) await page.getByText('Paste a benchmark').click()
+  await page.fill('#paste', text)
+}
+
+const capacity = async () => Number.parseFloat(await page.innerText('#result-a .capacity b'))
 
 await step('the first answer', async () => {
   await page.goto(address)
@@ -282,6 +306,8 @@ await step('the cheapest fleet, its report, and its card', async () => {
   await idle()
   const [, price, capacity] = (await page.innerText('#fleet')).match(/(\$[\d.]+) an hour.*It can take ([\d.]+)/s)
   await says('#result-b', new RegExp(`Meets the SLO.*Capacity\\s${capacity}\\s.*\\${price}`, 's'))
+  await says('#fleet .launch', /A single replica starts with:.*vllm serve/s)
+  assert.match(await page.textContent('#fleet .launch details code'), /^#!/)
   await says('#fleet', /With FP8.*: \d GPUs? for \$/)
   for (const link of ['Search report for setup A', 'my-run']) {
     const [report] = await Promise.all([context.waitForEvent('page'), page.getByRole('link', { name: link }).click()])
@@ -461,7 +487,7 @@ await step('a pasted engine’s log fills a card, is judged, and is traffic', as
 await step('a configuration asks for its trace', async () => {
   await visit('')
   await drop({ 'split.yaml': example('split.yaml') })
-  await says('h1', /An input is missing/)
+  await says('#headline', /An input is missing.*mooncake\.jsonl\.gz/s)
   await drop({ 'gateway.csv': example('gateway.csv') })
   await says('#result-a', /prefill 3 × llama-3.1-8b.*decode 5 ×/s)
 })
@@ -500,6 +526,129 @@ await step('a benchmark’s table fits a phone, and its traffic fills the form',
   await says('#commands', /--input 512 --output 128 --set trace.spread=0 .*concurrency=16,max/)
   assert(await page.locator('#explained:not(.stale) .table').evaluate(one => one.scrollWidth <= one.clientWidth))
   await page.setViewportSize({ width: 1400, height: 900 })
+})
+
+await step('a correction goes with its benchmark', async () => {
+  await visit('model=llama-3.1-8b&a.tp=1&load=10')
+  await change(() => paste(benchmark(12)))
+  await change(() => button('Use the measured speed').click())
+  await idle()
+  await says('#result-a', /Meets the SLO/)
+  assert(await capacity() > 10)
+
+  await change(() => paste(benchmark(18)))
+  await idle()
+  await says('#upload', /fitted\.json is no longer used/)
+  await says('#result-a', /No verdict/)
+  await picture('a replaced benchmark')
+
+  await change(() => button('Use the measured speed').click())
+  await idle()
+  await says('#result-a', /Misses the SLO/)
+  assert(await capacity() < 10)
+})
+
+await step('the box shows the pasted text that is in use', async () => {
+  const boxHolds = text => page.waitForFunction(text => document.querySelector('#paste').value === text, text)
+  await visit('model=llama-3.1-8b&a.tp=1&load=10')
+  await change(() => paste(benchmark(12)))
+  await page.reload()
+  await boxHolds(benchmark(12))
+
+  await change(() => paste(benchmark(30)))
+  assert.equal(await page.locator('#file-benchmark .file').count(), 1)
+  await idle()
+  await says('#explained', /cannot be fitted.*times as long as predicted/s)
+  assert(!(await page.innerText('#explained')).includes(temporary))
+  await picture('a refused fit')
+
+  await change(() => page.goBack())
+  await boxHolds(benchmark(12))
+  await change(() => button('Remove pasted.txt').click())
+  await boxHolds('')
+})
+
+await step('a report’s card shows the percentile that its SLO judges', async () => {
+  const inTemporary = (...args) => execFileSync(program, args, { cwd: temporary, stdio: 'pipe' })
+  for (const [name, rate] of [['busy', 4], ['calm', 1]]) {
+    inTemporary('simulate', '--model=llama-3.1-8b', '--gpu=h100', '--input=3000', '--output=200', '--limit=400', '--slo=ttft<=700ms', `--rate=${rate}`, `--out=${name}`)
+  }
+  inTemporary('report', 'busy', 'calm', '--html=report.html')
+  const { p90_ttft_ms, p99_ttft_ms } = JSON.parse(readFileSync(join(temporary, 'busy', 'summary.json'), 'utf8'))
+  assert(p90_ttft_ms < 700 && p99_ttft_ms > 700)
+
+  const report = await browser.newPage()
+  await report.setContent(readFileSync(join(temporary, 'report.html'), 'utf8'))
+  const redTiles = await report.locator('.cards > :first-child .tiles > :has(.bad) span').allTextContents()
+  assert.deepEqual(redTiles, ['within the SLO', 'p99 TTFT'])
+  await report.close()
+  for (const name of ['busy', 'calm', 'report.html']) rmSync(join(temporary, name), { recursive: true })
+})
+
+await step('a benchmark of another model offers that model, and no fit', async () => {
+  await visit('')
+  await change(() => paste(benchmark(12)))
+  await idle()
+  assert.equal(await button('Use the measured speed').count(), 0)
+  await namesNoFlag()
+  await picture('another model')
+
+  await change(() => button('Use llama-3.1-8b').click())
+  await change(() => button('Use the measured speed').click())
+  await says('#headline', /^Setup A \(1 × H100-SXM\).*llama-3\.1-8b.* with fitted\.json/s)
+})
+
+await step('an autoscaler’s capacity stands beside its own cost', async () => {
+  await visit('')
+  await drop({ 'keda.yaml': example('deployments/keda.yaml') })
+  await change(() => field('a.gpu').fill('h100'))
+  await change(() => field('a.price').fill('2.5'))
+  await idle()
+
+  // The manifest allows 8 replicas of 2 GPUs, and 16 × $2.50 is $40.
+  await says('#result-a .figures', /Capacity.*\$40\.00.*16 GPUs/s)
+  await says('#result-a', /autoscaler keeps 1 to 8 replicas/)
+  await says('#headline', /autoscaled.*16 GPUs for \$40\.00 an hour/s)
+})
+
+await step('the last file decides, and the page says what it replaced', async () => {
+  await visit('a.gpu=a100&a.price=1.2')
+  await drop({ 'kubernetes.yaml': example('deployments/kubernetes.yaml') })
+  await says('h1', /32 × H100-SXM/)
+  await says('#upload', /kubernetes\.yaml replaced .*a100.*1\.2.* in setup A/)
+
+  await visit(SMALL + '&axis=batch&count=20&b.gpu=l4&c.gpu=a40&c.price=0.5')
+  await drop({ 'first.yaml': example('deployments/compose.yaml') })
+  await drop({ 'second.yaml': example('deployments/compose.yaml') })
+  await says('#upload', /second\.yaml replaced .*a40.*0\.5.* in setup C/)
+  assert.deepEqual([await field('c.gpu').inputValue(), await field('c.price').inputValue()], ['', ''])
+})
+
+await step('no label is cut off at 1280 px', async () => {
+  await page.setViewportSize({ width: 1280, height: 800 })
+  await visit(SMALL + '&axis=batch&count=20&b.gpu=l4&b.context=8K&c.gpu=a40')
+  const cutOff = await page.locator('label:not(#amount *) > span:visible').evaluateAll(all => all.filter(one => one.scrollWidth > one.clientWidth).map(one => one.textContent))
+  assert.deepEqual(cutOff, [])
+  await page.setViewportSize({ width: 1400, height: 900 })
+})
+
+await step('a refused input says what it lacks, until the next edit', async () => {
+  await visit(SMALL + '&axis=batch&count=20')
+  await paste(BENCHMARK_COMMAND)
+  await page.locator('#upload').getByText('but not its output').waitFor()
+
+  await page.setInputFiles('#pick', { name: 'users.csv', mimeType: 'text/csv', buffer: Buffer.from('user,status\nbob,ok\nann,ok\n') })
+  await page.locator('#upload').getByText('has these columns: user, status').waitFor()
+  await namesNoFlag()
+  await change(() => field('count').fill('10'))
+  await says('#upload', /^$/)
+})
+
+await step('a link in a new browser says how to open it', async () => {
+  const stranger = await browser.newPage()
+  await stranger.goto(`${base}?${SMALL}`)
+  await stranger.getByText('Then open this link again').waitFor()
+  await stranger.close()
 })
 
 await step('a failed upload says so, and leaves the answers', async () => {
@@ -580,7 +729,15 @@ await step('a fleet with prefill and decode pools becomes a card', async () => {
 })
 
 await step('no child survives a change, a closed tab or the server', async () => {
-  for (const leave of [tab => tab.fill('[name=load]', 'x'), tab => tab.close(), () => server.kill('SIGTERM')]) {
+  async function stopDuringSearch(tab) {
+    await tab.getByRole('button', { name: 'Find the cheapest fleet' }).click()
+    await tab.getByText('Searching for the cheapest fleet').waitFor()
+    server.kill('SIGTERM')
+    await tab.getByText('Searching for the cheapest fleet').waitFor({ state: 'detached' })
+    await tab.getByText('Reprise does not answer').waitFor()
+  }
+
+  for (const leave of [tab => tab.fill('[name=load]', 'x'), tab => tab.close(), stopDuringSearch]) {
     const tab = await context.newPage()
     await tab.goto(base + '?model=llama-3.1-8b&a.tp=1&a.instances=100&load=2000')
     await until(() => children().length)

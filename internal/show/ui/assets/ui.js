@@ -22,6 +22,7 @@ const typed = new Set()
 const copied = new Set()
 const workloads = /** @type {HTMLSelectElement} */ (byId('workload'))
 let timer = 0
+let pasted = '' // the id of the text in the box, if it is in use
 let editing = '' // the field whose keystrokes make one step of the history
 
 /** @param {string} path @param {BodyInit} body @param {RequestInit} [options] */
@@ -62,6 +63,8 @@ async function ask(path) {
     if (request.signal.aborted) return
     byId('headline').replaceChildren(Object.assign(document.createElement('h1'), { textContent: reason(error) }))
     byId('headline').classList.remove('stale')
+    if (path === 'fleet') byId('fleet').replaceChildren()
+    for (const part of all('.pending')) part.remove()
   }
   if (path === 'answer' && !request.signal.aborted) form.ariaBusy = 'false'
 }
@@ -80,6 +83,19 @@ function show(parts) {
   for (const one of fieldsOf(form)) one.ariaInvalid = String(faulty.includes(one.name))
   for (const one of all('details [aria-invalid=true]')) reveal(one)
   for (const card of cards) showDefaults(card)
+  if ('file-benchmark' in parts) showPasted()
+}
+
+/** Makes the box show the pasted text that is in use, as after a reload, the Back button or its removal. */
+async function showPasted() {
+  const id = all('[data-pasted]').find(mark => !mark.closest('.setup:disabled'))?.dataset.pasted ?? ''
+  if (id === pasted) return
+  pasted = id
+  const shownText = field('paste').value
+  const text = id && await post('pasted/' + encodeURIComponent(id), '').then(response => response.text(), () => '')
+  if (id !== pasted || field('paste').value !== shownText) return
+  field('paste').value = text
+  if (text) reveal(field('paste'))
 }
 
 /** An empty field of a card shows, in grey, what the program has used. @param {HTMLFieldSetElement} card */
@@ -94,7 +110,7 @@ function showDefaults(card) {
   }
   const router = field(card.name + '.router')
   const replicas = Number.parseFloat(field(card.name + '.instances').value || used.get('instances') || '1')
-  const hasChoice = replicas > 1 || Number(used.get('dp')) > 1
+  const hasChoice = replicas !== 1 || Number(used.get('dp')) > 1
   router.closest('label')?.toggleAttribute('hidden', !hasChoice && !router.value && router !== document.activeElement)
 }
 
@@ -163,6 +179,7 @@ function changed({ delay = 0, keepFleet = false, isStep = true } = {}) {
   clearTimeout(timer)
   for (const request of running.values()) request.abort()
   if (!keepFleet) byId('fleet').replaceChildren()
+  byId('upload').textContent = ''
   for (const part of all('#headline, #explained, #charts, #commands, .result')) part.classList.add('stale')
   showFields()
   if (isStep && address() !== location.search) history.pushState(null, '', address())
@@ -256,36 +273,27 @@ function clearForeignLayout(name) {
   }
 }
 
-/** Takes an upload out of the form. @param {string} id */
-function forget(id) {
-  for (const one of fieldsOf(form)) if (one.type === 'hidden') one.value = one.value.split(',').filter(other => other !== id).join()
-}
-
-let pasted = '' // the id of the pasted text
-
 /** Uploads files, and changes the form once for all. @param {File[]} files @param {{card?: string, isPasted?: boolean}} options */
 async function takeFiles(files, { card = '', isPasted = false }) {
   const remarks = []
   const query = new URLSearchParams([['card', card], ...[...typed].map(name => ['typed', name])])
+  if (isPasted) query.set('pasted', '')
   for (const file of files) {
     byId('upload').textContent = `Reading ${file.name}…`
     try {
-      query.append('id', (await (await post('upload?name=' + encodeURIComponent(file.name), file)).json()).id)
+      query.append('id', (await (await post(`upload?name=${encodeURIComponent(file.name)}${isPasted ? '&pasted' : ''}`, file)).json()).id)
     } catch (error) {
       // fetch also throws a TypeError for a file that it cannot read. The next request shows whether Reprise answers.
       remarks.push(error instanceof TypeError ? `${file.name} could not be uploaded. Check that it is a file that you can open.` : reason(error))
     }
   }
-  if (isPasted) {
-    forget(pasted)
-    pasted = query.get('id') ?? ''
-  }
   const { set, remark } = await post('take?' + query, encode(fieldsInUse())).then(response => response.json(), error => ({ remark: reason(error) }))
   setFields(new URLSearchParams(set))
-  byId('upload').textContent = [...remarks, remark].join('\n').trim()
-  if (remarks.length) byId('upload').scrollIntoView({ block: 'nearest' })
   field('pick').value = ''
+  if (isPasted) pasted = query.get('id') ?? ''
   if (set || isPasted) changed()
+  byId('upload').textContent = [...remarks, remark].join('\n').trim()
+  if (byId('upload').textContent) byId('upload').scrollIntoView({ block: 'nearest' })
 }
 
 let uploading = Promise.resolve()

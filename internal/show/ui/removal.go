@@ -1,0 +1,94 @@
+package ui
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+)
+
+// removalChanges returns the field values that remove an upload from a slot, with all that was derived from it.
+func (s *Server) removalChanges(form formValues, slot uploadSlot, id string) url.Values {
+	after := maps.Clone(form)
+	after.removeUpload(slot, id)
+	s.dropDerivedValues(form, after)
+	return after.changesFrom(form)
+}
+
+func (v formValues) removeUpload(slot uploadSlot, id string) {
+	remainingIDs := lists.Filter(v.uploadIDs(slot), func(other string) bool { return other != id })
+	v.set(slot.formField, strings.Join(remainingIDs, ","))
+}
+
+// changesFrom returns the fields whose values differ from those of an earlier form.
+func (v formValues) changesFrom(before formValues) url.Values {
+	changes := url.Values(maps.Clone(v))
+	maps.DeleteFunc(changes, func(name string, values []string) bool { return slices.Equal(values, before[name]) })
+	return changes
+}
+
+// dropDerivedValues resets the values of the form after that were derived from inputs which only the form before has.
+// Each change to a form's uploads ends with it.
+func (s *Server) dropDerivedValues(before, after formValues) {
+	isEmptied := func(slot uploadSlot) bool { return before.get(slot.formField) != "" && after.get(slot.formField) == "" }
+
+	if after.get(logSlot.formField) == missingTraceID && s.namedTraces(after) == nil {
+		after.set(logSlot.formField, "")
+	}
+	if isEmptied(logSlot) {
+		for _, f := range logFields {
+			after.set(f, "")
+		}
+		if before.loadKind() == byScale {
+			after.set(loadKindField, byRate)
+		}
+	}
+
+	if isEmptied(modelSlot) { // otherwise the setups would serve the example model
+		for _, setupLetter := range after.setupLetters() {
+			after.set(useFormModelField.forSetup(setupLetter), "")
+		}
+	}
+
+	if fit, _ := s.uploads.get(after.get(fittedSlot.formField)); fit.origin != nil && !s.isOriginOf(after, fit.origin) {
+		after.set(fittedSlot.formField, "")
+	}
+	if fitID := before.get(fittedSlot.formField); fitID != after.get(fittedSlot.formField) {
+		fit, _ := s.uploads.get(fitID)
+		after.clearFilledTraffic(fit.origin)
+	}
+}
+
+// clearFilledTraffic empties the traffic fields that still have the values which came with a fit. origin may be nil.
+func (v formValues) clearFilledTraffic(origin *fitOrigin) {
+	if origin == nil {
+		return
+	}
+	for name, values := range origin.filledTraffic {
+		if slices.Equal(v[name], values) {
+			v[name] = []string{""}
+		}
+	}
+}
+
+// uploadsIn returns the uploads of a slot that the server still has.
+func (s *Server) uploadsIn(form formValues, slot uploadSlot) (files []upload) {
+	for _, id := range form.uploadIDs(slot) {
+		if file, ok := s.uploads.get(id); ok {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// namedTraces returns the names of the traces that the form's configurations ask for.
+func (s *Server) namedTraces(form formValues) (names []string) {
+	for _, setupLetter := range form.setupLetters() {
+		for _, config := range s.uploadsIn(form, settingsSlot.forSetup(setupLetter)) {
+			names = lists.AppendMissing(names, config.traceNames...)
+		}
+	}
+	return names
+}
