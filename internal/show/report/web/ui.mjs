@@ -737,7 +737,9 @@ await step('no child survives a change, a closed tab or the server', async () =>
     await tab.getByText('Reprise does not answer').waitFor()
   }
 
+  await page.goto('about:blank') // so that every child below is one of the new tab
   for (const leave of [tab => tab.fill('[name=load]', 'x'), tab => tab.close(), stopDuringSearch]) {
+    await until(() => !children().length)
     const tab = await context.newPage()
     await tab.goto(base + '?model=llama-3.1-8b&a.tp=1&a.instances=100&load=2000')
     await until(() => children().length)
