@@ -40,6 +40,15 @@ func (f *fleetRun) watchTriggers(files *output.Files, observe func(*kube.Decisio
 	}
 }
 
+// joinRunningPools tells the triggers' queries that their pools had traffic before the run.
+func (f *fleetRun) joinRunningPools() {
+	for _, scaler := range f.scalers {
+		if monitor := kube.MonitorOf(scaler.Policy); monitor != nil && monitor.Store != nil {
+			monitor.Store.JoinsRunningPool = true
+		}
+	}
+}
+
 // HasQuery reports whether any of a pool's triggers has a query, and so needs scrapes. triggers may be nil.
 func HasQuery(triggers *[]fleet.Trigger) bool {
 	return slices.ContainsFunc(optional.Or(triggers, nil), func(t fleet.Trigger) bool { return t.Query != "" })

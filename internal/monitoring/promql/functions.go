@@ -35,7 +35,7 @@ func (o *overTime) evaluate(store *Store, atMs float64) []Sample {
 		}
 
 		if o.function == "rate" {
-			o.addRates(h, first, atMs, store.hasOldRates)
+			o.addRates(h, first, atMs, store)
 		} else {
 			o.addStatistics(h, first)
 		}
@@ -62,7 +62,8 @@ func (o *overTime) addStatistics(h *history, first int) {
 // addRates follows extrapolatedRate. The increase between the first and the last scrape is extended to each end of the
 // range that is nearer than 1.1 scrape intervals, and otherwise by half an interval. For example, scrapes of 100 and 130
 // at 80 s and 110 s of a range of 120 s are extended by 15 s and 10 s, to an increase of 55.
-func (o *overTime) addRates(h *history, first int, atMs float64, hasOldRates bool) {
+func (o *overTime) addRates(h *history, first int, atMs float64, store *Store) {
+	rangeMs := store.rateRangeMs(o.span.Ms, atMs)
 	last := len(h.timesMs) - 1
 	sampledMs := h.timesMs[last] - h.timesMs[first]
 	intervalMs := sampledMs / float64(last-first)
@@ -73,13 +74,13 @@ func (o *overTime) addRates(h *history, first int, atMs float64, hasOldRates boo
 		return toEndMs
 	}
 
-	toStartMs := h.timesMs[first] - (atMs - o.span.Ms)
+	toStartMs := h.timesMs[first] - (atMs - rangeMs)
 	beforeMs := extensionMs(toStartMs)
 	afterMs := extensionMs(atMs - h.timesMs[last])
-	perSecond := 1000 / (sampledMs * o.span.Ms)
+	perSecond := 1000 / (sampledMs * rangeMs)
 
 	maxToZeroMs := beforeMs
-	if hasOldRates {
+	if store.hasOldRates {
 		maxToZeroMs = min(toStartMs, 1.1*intervalMs)
 	}
 

@@ -19,6 +19,9 @@ type Store struct {
 	retentionMs       float64
 	lastScrapeMs      float64 // of the common scrapes
 
+	// JoinsRunningPool says that the pool had traffic before time 0, of which the store has no scrapes.
+	JoinsRunningPool bool
+
 	// OnSeparate, if set, receives each call of [Store.AddSeparate], so that tests can repeat it to a real Prometheus.
 	OnSeparate func(atMs float64, metric *servermetric.Metric, instance int32, values []float64)
 
@@ -47,6 +50,17 @@ func NewStore(queries ...*Query) *Store {
 		}
 	}
 	return store
+}
+
+// rateRangeMs returns the time over which a rate spreads its increase. That is its range, unless a long one reaches back
+// to traffic that the store has not seen. The traffic since time 0 then stands for it, once it is a fair sample. For
+// example, a range of ten minutes would otherwise show half of a steady rate after five minutes.
+func (s *Store) rateRangeMs(rangeMs, atMs float64) float64 {
+	const minSampleMs = 120_000
+	if !s.JoinsRunningPool {
+		return rangeMs
+	}
+	return min(rangeMs, max(atMs, minSampleMs))
 }
 
 // Metrics lists what a scrape must collect.
