@@ -102,6 +102,7 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 		case row.Reason == study.WouldNotStart:
 			return study.Knee{WouldNotStart: true}
 		case knee.Meets == nil && lacksSlots(axes, row, target) && slices.ContainsFunc(series[i:], passes):
+		case wasOverruled(series[i:], target):
 		case row.IsUnproven(target):
 			knee.Unproven = new(row.AtLoad)
 			return knee

@@ -113,7 +113,7 @@ func (s *kneeSearch) search(ctx context.Context) error {
 	}
 
 	first := firstLoad(s.axis(), max(1, instances))
-	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad, &s.builder.Target,
+	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad, HasStatedLength(s.base), &s.builder.Target,
 		func(load float64) (Verdict, error) { return s.estimateLoad(ctx, load, minMissedLoad) },
 		func(load float64) (study.Row, error) {
 			// An explicit load has already run, so its row is reused.

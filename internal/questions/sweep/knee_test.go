@@ -49,7 +49,7 @@ func TestASearchEndsBelowALoadThatHasMissed(t *testing.T) {
 	}
 
 	for missed, want := range map[float64]float64{math.Inf(1): 10, 6.15: 6.15} {
-		rows, _ := searchMaxLoad([]string{Rate}, 1, missed, &halfInTime, noEstimate, tryLoad)
+		rows, _ := searchMaxLoad([]string{Rate}, 1, missed, false, &halfInTime, noEstimate, tryLoad)
 
 		rows = append(rows, rowAt(min(missed, 99), study.Given, 0))
 		knee := kneeOf([]string{Rate}, rows, &halfInTime)

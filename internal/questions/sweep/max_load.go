@@ -223,7 +223,7 @@ func (tb *TrialBuilder) searchKnees(
 
 // SearchLive is [RunRising] for a grid of one axis that searches.
 func SearchLive(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
-	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), &target, noEstimate,
+	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), false, &target, noEstimate,
 		func(load float64) (row study.Row, err error) {
 			row = liveRow(g[0].Name, labelOf(load), study.Searching)
 			row.Trial, err = try(row.Labels[0])
@@ -285,26 +285,32 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 // searchMaxLoad searches for the highest load that meets the target. It returns the rows by rising load, even on an
 // error. A load that cannot run, or that passes without being reached, ends the search. A pass at minMissedLoad or
 // above is put down to chance, and counts as a miss. estimate is as for [Bracket.NarrowByEstimates], and adds no rows.
+// looksAhead allows a [lookAhead], which tries a load above one that has missed, and so does not suit real servers.
 func searchMaxLoad(
 	axes []string,
 	first, minMissedLoad float64,
+	looksAhead bool,
 	target *study.Target,
 	estimate func(load float64) (Verdict, error),
 	try func(load float64) (study.Row, error),
 ) (rows []study.Row, err error) {
-	err = NewBracket(axes[len(axes)-1]).NarrowByEstimates(first, estimate, func(load float64) (Verdict, error) {
+	search := lookAhead{axis: axes[len(axes)-1], verdictByLoad: map[float64]Verdict{}}
+	search.judge = func(load float64) (_ Verdict, mayBeChance bool, _ error) {
 		row, err := try(load)
 		rows = append(rows, row)
 		if err != nil || row.Status != study.OK || row.Undecided() || row.Reason == study.WouldNotStart {
-			return Unknown, err
+			return Unknown, false, err
 		}
 		if row.IsUnproven(target) || (row.Meets(target) && (isLoadUnreached(axes, row.Trial) || hasIdleSlots(axes, &row))) {
-			return Unknown, nil
+			return Unknown, false, nil
 		}
 
 		// A row that misses only for lack of slots sends the search upwards too.
-		return VerdictOf((row.Meets(target) && load < minMissedLoad) || lacksSlots(axes, &row, target)), nil
-	})
+		holds := (row.Meets(target) && load < minMissedLoad) || lacksSlots(axes, &row, target)
+		return VerdictOf(holds), looksAhead && 2*load < minMissedLoad && row.MayMissByChance(target), nil
+	}
+
+	err = NewBracket(search.axis).NarrowByEstimates(first, estimate, search.try)
 	sortByLoad(rows)
 	return rows, err
 }

@@ -3,6 +3,7 @@ package study
 import (
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -27,8 +28,27 @@ func (r Record) SetCutOff(t *Trial) {
 
 // FailsByEnd reports whether the trial misses its SLO only because of the calls in [Trial].CutOff.
 func (t *Trial) FailsByEnd(target *Target) bool {
+	return t.CutOff != nil && t.passesWithout(*t.CutOff, target)
+}
+
+// MayMissByChance reports whether the trial misses its SLO only because of the calls in [Trial].CutOff, and at most one
+// other. A short run of a light load has so few requests that one long prompt can fail it on any fleet.
+func (t *Trial) MayMissByChance(target *Target) bool {
+	var excused CutOff
+	if t.CutOff != nil {
+		excused = *t.CutOff
+	}
+
+	numMeasured := t.Figure(summarykey.MeasuredCalls)
+	excused.Calls++
+	excused.Share += 1 / numMeasured
+	return numMeasured > float64(excused.Calls) && t.passesWithout(excused, target)
+}
+
+// passesWithout reports whether the trial is too slow, but would pass if some of its misses were good calls.
+func (t *Trial) passesWithout(excused CutOff, target *Target) bool {
 	hasSLO := t.Attainment != nil || t.Objectives != nil
-	if !hasSLO || t.CutOff == nil || t.Misses.Tasks > 0 || t.Verdict(target) != slo.TooSlow {
+	if !hasSLO || t.Misses.Tasks > 0 || t.Verdict(target) != slo.TooSlow {
 		return false
 	}
 
@@ -41,11 +61,11 @@ func (t *Trial) FailsByEnd(target *Target) bool {
 		}
 
 		numOver := float64(objective.MeanCost(result) * float64(result.Samples))
-		if numOver-float64(t.CutOff.Calls) > objective.Budget(result.Objective, result.Samples) {
+		if numOver-float64(excused.Calls) > objective.Budget(result.Objective, result.Samples) {
 			return false
 		}
 	}
-	return target.Reaches(t.Deciding() + t.CutOff.Share)
+	return target.Reaches(t.Deciding() + excused.Share)
 }
 
 // WarnOfCutOff returns a caution if the trial fails by its end. subject names the fleet or the load of the trial.

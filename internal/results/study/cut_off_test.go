@@ -31,3 +31,24 @@ func TestCutOffCallsExplainOnlyTheirOwnPartOfAMissedObjective(t *testing.T) {
 		expect.Equal(t, name, trial.FailsByEnd(&Target{SLA: &metrics.SLA{}, Attain: 0.99}), c.failsByEnd)
 	}
 }
+
+// Of 50 requests, 99 % allow no miss.
+func TestOnlyOneMissBesideTheCutOffCallsMayBeChance(t *testing.T) {
+	const numRequests = 50
+	for name, c := range map[string]struct {
+		numMissed, numCutOff int64
+		mayBeChance          bool
+	}{
+		"no miss":             {},
+		"one":                 {numMissed: 1, mayBeChance: true},
+		"two":                 {numMissed: 2},
+		"one and two cut off": {numMissed: 3, numCutOff: 2, mayBeChance: true},
+		"two and two cut off": {numMissed: 4, numCutOff: 2},
+	} {
+		trial := Trial{Status: OK, Summary: []byte(`{"measured": {"calls": 50}}`)}
+		trial.CutOff = &CutOff{Calls: c.numCutOff, Share: float64(c.numCutOff) / numRequests}
+		trial.Attainment = new(1 - float64(c.numMissed)/numRequests)
+
+		expect.Equal(t, name, trial.MayMissByChance(&Target{SLA: &metrics.SLA{}, Attain: 0.99}), c.mayBeChance)
+	}
+}
