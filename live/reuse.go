@@ -10,9 +10,9 @@ import (
 
 type cacheHit struct{ cachedTokens, inputTokens int32 }
 
-// recordedHit holds the recorded and the replayed cache hit of a call that completed at endMs.
+// recordedHit holds the recorded and the replayed cache hit of a completed call.
 type recordedHit struct {
-	endMs              float64
+	firstMs, endMs     float64
 	recorded, replayed cacheHit
 }
 
@@ -33,7 +33,7 @@ func recordedCached(n *trace.Node) *int32 {
 func (c *collector) compareReuse(s *metrics.Summary) {
 	var recorded, replayed []cacheHit
 	for _, call := range c.recordedHits {
-		if s.Measured.Contains(call.endMs) {
+		if s.Measured.Covers(call.firstMs, call.endMs) {
 			recorded = append(recorded, call.recorded)
 			replayed = append(replayed, call.replayed)
 		}

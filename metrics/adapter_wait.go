@@ -7,7 +7,7 @@ import (
 )
 
 // AdapterWait describes how requests waited because other LoRA adapters held all slots. It is `adapter_wait` in
-// summary.json, and covers the requests that ended after the warm-up, including those that never got a slot.
+// summary.json, and covers the requests that got their first token after the warm-up, or ended there without one.
 type AdapterWait struct {
 	Requests int64   `json:"requests"`     // those that waited
 	MeanMs   float64 `json:"mean_wait_ms"` // of those requests

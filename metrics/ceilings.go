@@ -37,7 +37,7 @@ func (c *TPOTCeilings) fields() []jsonField {
 	}, c.AtMost.fields("tpot", "_ms")...)
 }
 
-// add counts a call that completed inside the window. Until [Tally.fillCeilings], the means are sums.
+// add counts a completed call that the window covers. Until [Tally.fillCeilings], the means are sums.
 func (c *TPOTCeilings) add(r *Row, isUnproven bool, sla *SLA) {
 	if r.TPOTCeilingMs > 0 {
 		c.Calls++

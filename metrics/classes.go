@@ -118,7 +118,7 @@ func (t *Tally) fillClasses(s *Summary) error {
 		}
 		if t.setup.SLA != nil {
 			classSummary.SLA = new(t.setup.SLA.For(name))
-			classSummary.GoodRate = ratio(float64(class.goodputCalls), (class.EndMs-class.StartMs)/1000)
+			classSummary.GoodRate = class.goodRate((class.EndMs - class.StartMs) / 1000)
 		}
 		s.PerClass = append(s.PerClass, classSummary)
 	}

@@ -27,12 +27,10 @@ type Percentiles [len(percentileLevels)]float64
 // elapsedMetrics computes s.Elapsed. The accounting, goodput and latencies of s must be filled in.
 func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 	inWindow := &t.inWindow
-	perSecond := func(n int64) float64 {
-		return ratio(float64(n), (inWindow.windowEndMs(t.elapsedMs)-inWindow.StartMs)/1000)
-	}
+	seconds := (inWindow.windowEndMs(t.elapsedMs) - inWindow.StartMs) / 1000
 	e = &Elapsed{
 		Ms:          t.elapsedMs,
-		RequestRate: perSecond(inWindow.Calls - inWindow.Lost),
+		RequestRate: ratio(float64(inWindow.NumEnded()), seconds),
 		GoodRate:    math.NaN(),
 	}
 	e.InputRate, e.OutputRate, _ = inWindow.tokenRates(t.elapsedMs)
@@ -40,7 +38,7 @@ func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 		e.Ms = math.NaN()
 	}
 	if s.Goodput != nil {
-		e.GoodRate = perSecond(inWindow.goodputCalls)
+		e.GoodRate = inWindow.goodRate(seconds)
 	}
 
 	var errs [3]error

@@ -31,6 +31,10 @@ func (s *Summary) answerWithoutSLO() string {
 	switch strain := s.Strain(); {
 	case s.Measured.Lost > 0 && strain == FellBehind && s.Accounting.Rejected == 0: // the overload explains the losses
 		return human.Sentence(s.overloadClause()) + " " + s.describeUnserved()
+	case s.lostOnlyToTheEnd() && strain != FellBehind:
+		figures := human.Join(", ", s.describeThroughput(atPeak), latencies)
+		return fmt.Sprintf("%s The end of the run cut off %s that had taken longer than all others.",
+			human.Sentence(figures), human.Counted(s.Measured.CutOff, "request"))
 	case s.Measured.Lost > 0:
 		lost := fmt.Sprintf("the fleet did not serve %s of %s", human.Count(float64(s.Measured.Lost)), requests)
 		clause = human.Join("; for the others, ", lost, latencies)
@@ -55,6 +59,12 @@ func (s *Summary) answerWithoutSLO() string {
 		clause = human.Join(": ", "the fleet served "+requests, latencies)
 	}
 	return human.Sentence(clause)
+}
+
+// lostOnlyToTheEnd reports whether the run has lost calls, all of which its planned end cut off, and has completed more.
+func (s *Summary) lostOnlyToTheEnd() bool {
+	m := &s.Measured
+	return m.Lost > 0 && m.Lost == m.CutOff && 2*m.Lost < m.Calls
 }
 
 // describeThroughput gives the output throughput, with a phrase that says when. It is "" if there was no output.

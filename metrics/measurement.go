@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/objective"
 )
 
@@ -13,33 +14,84 @@ import (
 type Measurement struct {
 	Windowed       bool    // a warm-up or the end of a window leaves calls out
 	StartMs, EndMs float64 // rates are per second of this time; EndMs is NaN if no call completed
-	Calls          int64   // calls that completed inside the window, and the lost ones
+	Calls          int64   // completed calls that the window covers (see [Measurement.Covers]), and the lost ones
 	// Lost counts the calls that were due but not served: rejected, failed, cancelled, unfinished or never released.
 	// Three kinds do not count: a call lost during the warm-up that arrived before every call that completed after the
-	// warm-up; a call that arrived after the window; and a call that the planned end of the run cut off before it had
-	// taken longer than the slowest completed call.
+	// warm-up; a call that arrived after the window; and a call that the planned end of the run cut off, if the
+	// [CutOffRule] spares it.
 	Lost    int64
+	CutOff  int64 // those of Lost that the planned end of the run cut off
 	Clipped int64 // completed, but cut short; see [Row.CutShort]
 	Good    int64 // served in full and within the SLA; −1 without one
 	// Unproven counts the calls that are not Good only because of their ceilings; see [SLA.MissesOnlyByCeiling].
 	Unproven int64
+
+	// Ended counts the calls that completed inside a window, wherever they began. Use [Measurement.NumEnded].
+	Ended int64
+	// CountsByEnd marks a window that a version up to 0.18.0 stored. Its figures cover the calls that ended inside it,
+	// except that a TTFT was sampled, and held to its limit, only if the first token fell inside.
+	CountsByEnd bool
 }
 
 // MarshalJSON implements [json.Marshaler].
 func (m *Measurement) MarshalJSON() ([]byte, error) { return marshalFields(m.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (m *Measurement) UnmarshalJSON(b []byte) error { return unmarshalFields(b, m.fields()) }
+func (m *Measurement) UnmarshalJSON(b []byte) error {
+	var numEnded *int64
+	err := unmarshalFields(b, append(m.commonFields(), jsonField{"ended", omitIfZero{&numEnded}}))
+
+	m.Ended = optional.Or(numEnded, 0)
+	m.CountsByEnd = m.Windowed && numEnded == nil
+	return err
+}
 
 func (m *Measurement) fields() []jsonField {
+	if m.countsByFirstToken() {
+		return append(m.commonFields(), jsonField{"ended", &m.Ended})
+	}
+	return m.commonFields()
+}
+
+// commonFields lists the keys that do not depend on a window.
+func (m *Measurement) commonFields() []jsonField {
 	return []jsonField{{"windowed", &m.Windowed}, {"start_ms", &m.StartMs}, {"end_ms", &m.EndMs},
 		{"calls", &m.Calls}, {"lost", &m.Lost}, {"clipped", &m.Clipped}, {"good", &m.Good},
-		{"unproven", omitIfZero{&m.Unproven}}}
+		{"unproven", omitIfZero{&m.Unproven}}, {"cut_off", omitIfZero{&m.CutOff}}}
 }
+
+func (m *Measurement) countsByFirstToken() bool { return m.Windowed && !m.CountsByEnd }
 
 // Contains reports whether an event at atMs is measured.
 func (m *Measurement) Contains(atMs float64) bool {
 	return !m.Windowed || (atMs > m.StartMs && atMs <= m.EndMs)
+}
+
+// Covers reports whether a completed call is measured, which it is if its first token falls inside the window. It is
+// then in every percentile of calls, and is held to every limit. firstMs is NaN if that time is unknown.
+func (m *Measurement) Covers(firstMs, endMs float64) bool {
+	if m.CountsByEnd {
+		return m.Contains(endMs)
+	}
+	return m.Contains(measuredAtMs(firstMs, endMs))
+}
+
+// CoversTTFT is [Measurement.Covers] for a call's TTFT. The two differ only if m.CountsByEnd is set.
+func (m *Measurement) CoversTTFT(firstMs, endMs float64) bool {
+	return m.Contains(measuredAtMs(firstMs, endMs))
+}
+
+// measuredAtMs returns the time that places a completed call inside or outside a window: that of its first token, or
+// its end if it was not streamed.
+func measuredAtMs(firstMs, endMs float64) float64 { return optional.IfNaN(firstMs, endMs) }
+
+// NumEnded returns the number of calls that completed inside the window, or in the whole run. It gives the request
+// throughput, since first tokens outpace the ends while a fleet fills.
+func (m *Measurement) NumEnded() int64 {
+	if m.countsByFirstToken() {
+		return m.Ended
+	}
+	return m.Calls - m.Lost
 }
 
 // Attainment returns the fraction of the measured calls that met every bound of the SLA. Lost and
@@ -100,9 +152,9 @@ type windowTally struct {
 
 	// Whether these calls are lost depends on the completed ones.
 	lostWarmUpArrivalsMs []float64 // arrivals of calls that were lost in the warm-up
-	cutOffAgesMs         []float64 // how long calls had been open at the planned end
-	oldestArrivalMs      float64   // first arrival of a call that completed after the warm-up
-	maxE2EMs             float64   // the longest E2E latency of completed calls
+	cutOffCalls          []CutOffCall
+	oldestArrivalMs      float64 // first arrival of a call that completed after the warm-up
+	slowest              SlowestCalls
 
 	unsentCalls int64 // calls that were due but never released; known at the end
 
@@ -189,13 +241,12 @@ func (t *Tally) measurePending() (err error) {
 	return err
 }
 
-// sampleRow adds a row to the metrics of the window, whose start must be known. TTFT, TTST and the hand-off times count
-// if the first token falls inside the window, and the other latencies and the call itself if its end does.
+// sampleRow adds a row to the metrics of the window, whose start must be known. See [Measurement.Covers].
 func (t *Tally) sampleRow(r *Row) error {
 	inWindow := &t.inWindow
 	class := t.classOf(r)
 	t.commonStart.observe(r)
-	if t.setup.Adapters && !inWindow.inWarmUp(r.EndMs) {
+	if t.setup.Adapters && !inWindow.inWarmUp(measuredAtMs(r.FirstMs, r.EndMs)) {
 		t.adapterWaits.add(r, t.setup.SLA)
 	}
 	if inWindow.window != nil && (r.Status == Completed || inWindow.isCutOff(r)) {
@@ -216,38 +267,45 @@ func (t *Tally) sampleRow(r *Row) error {
 		return nil
 	}
 
-	// At the end of the run, these two values decide which cut-off and warm-up calls count as lost.
-	inWindow.maxE2EMs = max(inWindow.maxE2EMs, r.EndMs-r.ArrivalMs)
+	// At the end of the run, these values decide which cut-off and warm-up calls count as lost.
+	inWindow.slowest.Add(r.EndMs-r.ArrivalMs, r.TPOTMs())
 	if !inWindow.inWarmUp(r.EndMs) {
 		inWindow.oldestArrivalMs = min(inWindow.oldestArrivalMs, r.ArrivalMs)
 	}
 
+	// The request throughput and the test for a standing queue count the ends.
+	inWindow.countEnd(r)
+	if class != nil {
+		class.countEnd(r)
+	}
 	if t.setup.SLA.overlooksWait(r.Class) {
 		t.waits.add(r, inWindow.contains(r.EndMs))
 	}
 
+	if !inWindow.contains(measuredAtMs(r.FirstMs, r.EndMs)) {
+		return nil
+	}
+	return t.sampleCompleted(r, class)
+}
+
+// sampleCompleted adds a completed row that the window covers. class may be nil.
+func (t *Tally) sampleCompleted(r *Row, class *classTally) error {
 	samples, bucket := samplesOf(r), t.buckets[r.Bucket]
-	if !inWindow.contains(r.FirstMs) {
-		samples[ttftMetric], samples[ttstMetric] = math.NaN(), math.NaN()
-	} else if err := t.sampleHandoff(bucket, r); err != nil {
+	if err := t.sampleHandoff(bucket, r); err != nil {
 		return err
 	}
 
-	if inWindow.contains(r.EndMs) {
-		isGood, isUnproven := inWindow.countCompleted(r, t.setup.SLA)
-		t.commonStart.countCall(r, isGood || isUnproven)
-		t.quarters.add(r.ArrivalMs, isGood)
-		t.warming.add(r)
-		if t.setup.Streams {
-			samples[tpotAtMostMetric] = max(0, r.TPOTAtMostMs())
-			t.ceilings.add(r, isUnproven, t.setup.SLA)
-		}
-		t.countInPeriods(r)
-		if class != nil {
-			class.countCompleted(r, t.setup.SLA)
-		}
-	} else {
-		samples[tpotMetric], samples[e2eMetric] = math.NaN(), math.NaN()
+	isGood, isUnproven := t.inWindow.countCompleted(r, t.setup.SLA)
+	t.commonStart.countCall(r, isGood || isUnproven)
+	t.quarters.add(r.ArrivalMs, isGood)
+	t.warming.add(r)
+	if t.setup.Streams {
+		samples[tpotAtMostMetric] = max(0, r.TPOTAtMostMs())
+		t.ceilings.add(r, isUnproven, t.setup.SLA)
+	}
+	t.countInPeriods(r)
+	if class != nil {
+		class.countCompleted(r, t.setup.SLA)
 	}
 
 	for metric, v := range samples {
@@ -269,7 +327,7 @@ func (t *windowTally) countIncomplete(r *Row) {
 	case t.inWarmUp(r.EndMs):
 		t.lostWarmUpArrivalsMs = append(t.lostWarmUpArrivalsMs, r.ArrivalMs)
 	case t.isCutOff(r):
-		t.cutOffAgesMs = append(t.cutOffAgesMs, r.EndMs-r.ArrivalMs)
+		t.cutOffCalls = append(t.cutOffCalls, r.AsCutOff())
 	default:
 		t.Lost++
 	}
@@ -285,7 +343,14 @@ func (t *windowTally) isCutOff(r *Row) bool {
 	return pastCutOff || pastWindow
 }
 
-// countCompleted counts a call that completed inside the window.
+// countEnd counts a completed call in Ended, if it ended inside a window.
+func (t *windowTally) countEnd(r *Row) {
+	if t.window != nil && t.window.contains(r.EndMs) {
+		t.Ended++
+	}
+}
+
+// countCompleted counts a completed call that the window covers.
 func (t *windowTally) countCompleted(r *Row, sla *SLA) (isGood, isUnproven bool) {
 	t.Calls++
 	t.inputTokens += int64(r.InputTokens)
@@ -302,11 +367,7 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) (isGood, isUnproven bool)
 		return false, false
 	}
 
-	// A first token that came during the warm-up is not measured, so the TTFT bound does not apply.
 	bounds := sla.For(r.Class)
-	if t.inWarmUp(r.FirstMs) {
-		bounds.TTFTMs = nil
-	}
 	if bounds == (SLA{}) || bounds.Good(r) {
 		t.goodputCalls++
 		t.goodputTokens += int64(r.OutputTokens)
@@ -322,6 +383,16 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) (isGood, isUnproven bool)
 		t.Unproven++
 	}
 	return isGood, isUnproven
+}
+
+// goodRate returns the good calls per second of a finished tally. In a window, it applies their share to the request
+// throughput, which it thus never exceeds.
+func (t *windowTally) goodRate(seconds float64) float64 {
+	numCompleted := t.Calls - t.Lost
+	if !t.Windowed || numCompleted == 0 {
+		return ratio(float64(t.goodputCalls), seconds)
+	}
+	return ratio(float64(t.Ended), seconds) * (float64(t.goodputCalls) / float64(numCompleted))
 }
 
 // windowEndMs returns when the measurement ends: at the end of the window, or earlier if the load ended first. lastMs
@@ -348,6 +419,14 @@ func (t *Tally) finishMeasurement(s *Summary) Measurement {
 	return inWindow.finish(inWindow, t.setup.SLA)
 }
 
+// warnOfUncoveredWindow adds a finding if calls ended inside the window, but it covers none of them.
+func (s *Summary) warnOfUncoveredWindow() {
+	if s.Measured.Calls == 0 && s.Measured.Ended > 0 {
+		s.Findings.Add("empty_window",
+			"Every request that ended in the window got its first token in the warm-up, so no latency was measured. Shorten the warm-up, or let the run last longer.")
+	}
+}
+
 // finish decides which of the remaining calls count as lost, and returns the final measurement. overall is the tally of
 // all classes together, and may be t itself.
 func (t *windowTally) finish(overall *windowTally, sla *SLA) Measurement {
@@ -356,10 +435,14 @@ func (t *windowTally) finish(overall *windowTally, sla *SLA) Measurement {
 	t.EndMs = overall.EndMs
 	t.Lost += t.unsentCalls
 
-	// A call that was cut off is lost only if it had already taken longer than every completed call.
-	for _, ms := range t.cutOffAgesMs {
-		if ms > overall.maxE2EMs {
+	rule := CutOffRule{Measured: &t.Measurement, Slowest: overall.slowest, LoadEndMs: math.NaN(), SLA: sla}
+	if overall.profile != nil {
+		rule.LoadEndMs = overall.profile.CutOffMs
+	}
+	for _, call := range t.cutOffCalls {
+		if rule.Loses(call) {
 			t.Lost++
+			t.CutOff++
 		}
 	}
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // windowAfter returns a window that follows a warm-up of some seconds.
@@ -70,6 +72,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 	const inside = `measured.start_ms=1000 measured.end_ms=3000 measured.calls=3 measured.lost=1 measured.good=2 measured.clipped=0
 		num_ttft_samples=2 max_ttft_ms=30 tasks.max_ttft_ms=30 per_bucket.0.max_ttft_ms=30 per_instance.0.mean_ttft_ms=20
 		num_e2e_latency_samples=2 num_itl_samples=3 max_itl_ms=300 min_itl_ms=10 request_throughput_rps=1 goodput_request_throughput_rps=1
+		measured.ended=2 max_e2e_latency_ms=600 tasks.max_e2e_latency_ms=600
 		input_throughput_tok_s=10 median_ttft_with_failures_ms=30 p99_tpot_with_failures_ms=null completed_requests=5`
 
 	for name, c := range map[string]struct {
@@ -94,6 +97,55 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 				t.Errorf("%s: want %s, got %s", name, want, got)
 			}
 		}
+	}
+}
+
+func TestAMeasuredRequestIsHeldToEveryLimit(t *testing.T) {
+	summary := summarizeInWindow(t, windowAfter(1, 2), slaWithBounds(100, 0, 0), nil,
+		requestSpec{arrival: 0, tokens: []float64{900, 1500}},     // late, in the warm-up
+		requestSpec{arrival: 0, tokens: []float64{950, 1600}},     // the same
+		requestSpec{arrival: 1100, tokens: []float64{1150, 2000}}, // in time
+		requestSpec{arrival: 2000, tokens: []float64{2900, 4000}}, // late, and it ends after the window
+	)
+
+	expect.Equal(t, "measured requests", summary.Measured.Calls, 2)
+	expect.Equal(t, "TTFT samples", summary.Latencies.TTFT.N, 2)
+	expect.Equal(t, "attainment", summary.Attainment(), 0.5)
+
+	// Three requests end in the window of 2 s, and half of the measured ones are good.
+	expect.Equal(t, "throughput", summary.RequestRate, 1.5)
+	expect.Equal(t, "goodput", summary.Goodput.RequestRate, 0.75)
+}
+
+func TestAWindowWithoutAFirstTokenIsEmpty(t *testing.T) {
+	summary := summarizeInWindow(t, windowAfter(1, 2), slaWithBounds(100, 0, 0), nil,
+		requestSpec{tokens: []float64{900, 3000}})
+
+	expect.Equal(t, "the void", summary.Findings.Has("empty_window"), true)
+	expect.Equal(t, "the headline", summary.Headline(), "")
+}
+
+func TestAnOlderWindowKeepsTheRequestsThatEndedInIt(t *testing.T) {
+	const window = `{"windowed":true,"start_ms":1000,"end_ms":3000,"calls":5,"lost":1,"clipped":0,"good":4`
+	for name, c := range map[string]struct {
+		stored        string
+		coversLateEnd bool
+		numEnded      int64
+	}{
+		"today's":            {stored: window + `,"ended":7}`, coversLateEnd: true, numEnded: 7},
+		"today's, none ends": {stored: window + `,"ended":0}`, coversLateEnd: true, numEnded: 0},
+		"an older one":       {stored: window + `}`, coversLateEnd: false, numEnded: 4},
+	} {
+		var measured Measurement
+		mustSucceed(t, json.Unmarshal([]byte(c.stored), &measured))
+
+		expect.Equal(t, name+": a late end", measured.Covers(2000, 4000), c.coversLateEnd)
+		expect.Equal(t, name+": an early first token", measured.Covers(500, 2000), !c.coversLateEnd)
+		expect.Equal(t, name+": ended", measured.NumEnded(), c.numEnded)
+
+		written, err := json.Marshal(&measured)
+		mustSucceed(t, err)
+		expect.Equal(t, name+": written again", string(written), c.stored)
 	}
 }
 

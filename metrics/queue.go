@@ -75,6 +75,17 @@ func (s *Summary) countSlotWait(serverWaitMs float64) {
 	s.Queue = w.standingQueue()
 }
 
+// Overload says what the queue of an overloaded run waits for. It is `overload` in summary.json.
+type Overload = objective.Overload
+
+// Overload returns what is overloaded, or nil if the run is not.
+func (s *Summary) Overload() *Overload {
+	if !s.Overloaded() {
+		return nil
+	}
+	return new(s.queueSigns().Overload())
+}
+
 // queueSigns returns the figures that tell what is overloaded.
 func (s *Summary) queueSigns() objective.QueueSigns {
 	queue, load := optional.Or(s.Queue, Queue{}), optional.Or(s.Load, Load{})

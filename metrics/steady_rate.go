@@ -10,7 +10,7 @@ func (s *Summary) isSteady() bool {
 	case l == nil:
 		return true
 	case s.Overloaded():
-		return !s.includesRampUp() && !s.includesRampDown() && m.Calls-m.Lost >= minCompleted
+		return !s.includesRampUp() && !s.includesRampDown() && m.NumEnded() >= minCompleted
 	}
 
 	// A limit on the concurrency spares the fleet the load that it holds back.

@@ -159,6 +159,7 @@ func (s *Summary) detailFields() []jsonField {
 		{"saturation_rule", new(SaturationRule)},
 		{"capacity", omitIfZero{&s.Capacity}},
 		{"standing_queue", omitIfZero{&s.Queue}},
+		{"overload", omitIfZero{new(s.Overload())}},
 		{"engine", omitIfZero{&s.Engine}},
 		{"acceptance_length", omitIfZero{&s.AcceptanceLength}},
 		{"speculation", omitIfZero{&s.Speculation}},

@@ -53,24 +53,24 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 
 	t.stays.deductPrefills()
 	s := &Summary{
-		LatencyModel:    run.LatencyModel,
-		Engine:          run.Engine,
-		PrefillFleet:    run.PrefillFleet,
-		DecodeFleet:     run.DecodeFleet,
-		Preemptions:     t.preemptions,
-		Queue:           t.waits.standingQueue(),
-		AdapterWait:     t.adapterWaits.result(),
-		unboundedWaitMs: t.waits.waitMs / max(1, float64(t.inWindow.Calls)),
-		stays:           t.stays,
-		isStreamed:      t.setup.Streams,
-		PerBucket:       []BucketSummary{},
-		PerInstance:     []InstanceSummary{},
+		LatencyModel: run.LatencyModel,
+		Engine:       run.Engine,
+		PrefillFleet: run.PrefillFleet,
+		DecodeFleet:  run.DecodeFleet,
+		Preemptions:  t.preemptions,
+		Queue:        t.waits.standingQueue(),
+		AdapterWait:  t.adapterWaits.result(),
+		stays:        t.stays,
+		isStreamed:   t.setup.Streams,
+		PerBucket:    []BucketSummary{},
+		PerInstance:  []InstanceSummary{},
 	}
 	if err := t.finishAccounting(&s.Accounting, run); err != nil {
 		return nil, err
 	}
 
 	t.fillThroughput(s)
+	s.unboundedWaitMs = t.waits.waitMs / max(1, float64(s.Measured.NumEnded()))
 	t.fillEngineMetrics(s, run.Uses)
 	if err := t.fillBreakdowns(s, run.Uses); err != nil {
 		return nil, err
@@ -81,6 +81,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	}
 
 	t.addFindings(s, run.Uses)
+	s.warnOfUncoveredWindow()
 	err := cmp.Or(t.fillClasses(s), t.fillLatencies(s, run.Uses), t.fillCeilings(s))
 	if err == nil {
 		err = t.fillObjectives(s)
@@ -129,14 +130,19 @@ func (t *Tally) fillThroughput(s *Summary) {
 	s.Measured = t.finishMeasurement(s)
 
 	inWindow := &t.inWindow
-	perSecond := func(n int64) float64 { return ratio(float64(n), (inWindow.EndMs-inWindow.StartMs)/1000) }
-	s.RequestRate = perSecond(inWindow.Calls - inWindow.Lost)
+	seconds := (inWindow.EndMs - inWindow.StartMs) / 1000
+	s.RequestRate = ratio(float64(inWindow.NumEnded()), seconds)
 	s.InputRate, s.OutputRate, s.TotalRate = inWindow.tokenRates(s.DurationMs)
 	s.ReuseRatio = ratio(float64(inWindow.cachedMax), float64(inWindow.inputTokens))
 	s.FirstReuse = ratio(float64(inWindow.cachedFirst), float64(inWindow.inputTokens))
 
 	if t.setup.SLA != nil {
-		s.Goodput = &Goodput{*t.setup.SLA, t.numGood, perSecond(inWindow.goodputCalls), perSecond(inWindow.goodputTokens)}
+		s.Goodput = &Goodput{
+			SLA:         *t.setup.SLA,
+			Completed:   t.numGood,
+			RequestRate: inWindow.goodRate(seconds),
+			OutputRate:  ratio(float64(inWindow.goodputTokens), seconds),
+		}
 
 		// Only calls that have ended can be checked against the SLO, so apply their fraction of good tokens to the
 		// window's whole output.

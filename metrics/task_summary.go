@@ -13,7 +13,8 @@ import (
 )
 
 // TaskSummary is the key `tasks` of summary.json; docs/outputs.md has the formulas. Released, Completed, Failed and
-// Unfinished cover the whole run. The other fields cover tasks and calls that ended inside the window.
+// Unfinished cover the whole run. The latencies of calls follow [Measurement.Covers]. The other fields cover the tasks and
+// calls that ended inside the window.
 type TaskSummary struct {
 	Released, Completed, Failed, Unfinished int64
 

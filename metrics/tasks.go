@@ -214,16 +214,15 @@ func (t *Tasks) countEnded(nowMs float64) {
 		return
 	}
 
-	// A call's TTFT counts if its first token falls inside the window, and its other metrics if its end does.
+	// A call's latencies count by [Measurement.Covers], and its work if it ends inside the window.
 	for i := range t.pendingResults {
 		c := &t.pendingResults[i]
-		if t.window.contains(c.firstMs) {
-			t.addSamples(callTTFT, c.metrics[callTTFT])
+		if t.window.contains(measuredAtMs(c.firstMs, c.endMs)) {
+			t.addSamples(callTTFT, c.metrics[callTTFT:]...)
 		}
 		if t.window.contains(c.endMs) {
 			t.summary.countCall(c)
 			t.lateEnds.Push(callEndMs(c.endMs))
-			t.addSamples(callTPOT, c.metrics[callTPOT:]...)
 		}
 	}
 	t.pendingResults = t.pendingResults[:0]

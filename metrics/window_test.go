@@ -40,7 +40,7 @@ func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
 		{arrivalMs: 1900, endMs: 1999, reason: TimeCap, cutOffMs: 2000, lost: 1},
 	} {
 		window := newMeasureWindow(windowAfter(1.0, 2.0))
-		tally := windowTally{window: &window, oldestArrivalMs: 500, maxE2EMs: 400}
+		tally := windowTally{window: &window, oldestArrivalMs: 500, slowest: SlowestCalls{E2EMs: 400}}
 		if c.cutOffMs > 0 {
 			tally.profile = &Profile{CutOffMs: c.cutOffMs}
 		}

@@ -90,6 +90,7 @@ var figureMeanings = []figureMeaning{
 
 	{verbs: "simulate replay", words: `#% of [\d,]+ requests?`, paths: []string{"attainment"}},
 	{verbs: "simulate replay", words: `did not serve #`, paths: []string{"measured.lost"}},
+	{verbs: "simulate replay", words: `cut off #`, paths: []string{"measured.cut_off"}},
 	{verbs: "simulate replay", words: `of # requests?`, paths: []string{"measured.calls"}, isContext: true},
 	{verbs: "simulate replay", words: `ends after #ms`, paths: []string{"duration_ms"}},
 	{verbs: "simulate replay", words: `queue for #ms on average`, paths: []string{"standing_queue.mean_wait_ms"}},

@@ -6,8 +6,8 @@ import "github.com/reprise-sim/reprise/internal/text/human"
 // no pool, because requests can wait in one pool while the other is full. The zero value is the fleet.
 type Overload struct {
 	// IsAtLimit makes no claim on the fleet, which may be too small as well.
-	IsAtLimit bool
-	Limit     int // 0 if it is unknown
+	IsAtLimit bool `json:"at_concurrency_limit"`
+	Limit     int  `json:"concurrency_limit,omitempty"` // 0 if it is unknown
 }
 
 // Clause says what is overloaded.

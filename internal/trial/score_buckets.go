@@ -46,15 +46,9 @@ func (s *objectiveScorer) resultsInBucket(bucket int, measured *metrics.Measurem
 
 	tally := objective.NewTallyWithPercentiles(s.sla)
 	for _, call := range s.calls {
-		if int(call.bucket) != bucket || !measured.Contains(call.endMs) {
-			continue
+		if int(call.bucket) == bucket && windowCovers(measured, call.firstMs, call.endMs, call.isLost) {
+			call.addTo(&tally)
 		}
-
-		// A call that ends inside the window has no measured TTFT if its first token came before it.
-		if !measured.Contains(call.arrivalMs + call.ttftMs) {
-			call.ttftMs = math.NaN()
-		}
-		call.addTo(&tally)
 	}
 	return slices.DeleteFunc(tally.Results(), func(r metrics.ObjectiveResult) bool { return r.Samples == 0 })
 }

@@ -2,7 +2,6 @@ package trial
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/objective"
@@ -22,7 +21,7 @@ type objectiveScorer struct {
 // timedCall is what objectives need of a call. It is kept until the measured window is known.
 type timedCall struct {
 	class                      string
-	arrivalMs, endMs           float64
+	arrivalMs, firstMs, endMs  float64
 	ttftMs, tpotMs, e2eMs      float64
 	ceilingMs                  float64
 	promptTokens, outputTokens int32
@@ -53,6 +52,7 @@ func (s *objectiveScorer) add(r *metrics.Row) {
 	s.calls = append(s.calls, timedCall{
 		class:        r.Class,
 		arrivalMs:    r.ArrivalMs,
+		firstMs:      r.FirstMs,
 		endMs:        r.EndMs,
 		ttftMs:       r.TTFTMs(),
 		tpotMs:       r.TPOTMs(),
@@ -77,11 +77,8 @@ func (s *objectiveScorer) score(trial *study.Trial, summary *metrics.Summary, mi
 	numCallsByWindow := map[int]int{}
 	for i := range s.calls {
 		c := &s.calls[i]
-		if !summary.Measured.Contains(c.endMs) {
+		if !windowCovers(&summary.Measured, c.firstMs, c.endMs, c.isLost) {
 			continue
-		}
-		if !summary.Measured.Contains(c.arrivalMs + c.ttftMs) {
-			c.ttftMs = math.NaN()
 		}
 
 		if c.promptTokens >= minLongPrompt {

@@ -24,7 +24,7 @@ func DescribeMiss(t *study.Trial) string {
 	case t.Saturated:
 		return "its attainment is " + human.Attainment(attainment) + " and its queue keeps growing"
 	case t.Queue != nil:
-		return slo.ByOverload.Clause(t.Overload())
+		return slo.ByOverload.Clause(new(t.Overload()))
 	case t.Attainment == nil:
 		return "it does not serve every request"
 	case t.Deciding() < attainment:

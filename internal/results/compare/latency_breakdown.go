@@ -338,7 +338,7 @@ func (c *comparison) breakdown() *Breakdown {
 	return b
 }
 
-// commonRows lists, for each run, the rows of the requests that completed inside the window in all runs with the same
+// commonRows lists, for each run, the rows of the requests that completed and were measured in all runs with the same
 // reference run. Unpaired runs of different traces have no requests in common, so each run then contributes all of its
 // own such requests.
 func (c *comparison) commonRows() [][]int32 {

@@ -14,7 +14,7 @@ import (
 // requestCoverage says which requests of a run its figures cover, by the rules of [metrics.Measurement].
 type requestCoverage struct {
 	metrics.Measurement
-	servedByRow, lostByRow []bool // served: completed inside the window; lost: was due but did not complete
+	servedByRow, lostByRow []bool // served: completed and measured; lost: was due but did not complete
 	numLostWithoutRow      int
 
 	// numCutOff counts the calls among Lost that [comparison.excuseTimeLimit] has removed from lostByRow and
@@ -33,30 +33,47 @@ func (r *comparedRun) computeCoverage() {
 	cutOffMs := r.Figure(summarykey.TasksProfileCutOffMs)
 	windowEndMs := r.StartMs + float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
 
-	// Find the longest E2E, and the earliest arrival among the requests that completed after the warm-up.
-	maxE2EMs, firstArrivalMs := 0.0, math.Inf(1)
-	for i, completed := range r.Completed {
-		if completed {
-			maxE2EMs = max(maxE2EMs, end[i]-arrival[i])
+	firstMs, tokens, classes := r.FirstTokenTimesMs(), r.Requests.Numbers("output_tokens"), r.Requests.Texts("class")
+	rule := metrics.CutOffRule{Measured: &r.Measurement, Slowest: r.slowestCalls(), LoadEndMs: cutOffMs, SLA: r.Targets()}
+	isSpared := func(i int) bool {
+		call := metrics.CutOffCall{
+			ArrivalMs: arrival[i], EndMs: end[i], FirstMs: firstMs[i], OutputTokens: tokens[i], Class: classes.At(i),
 		}
+		return (end[i] >= cutOffMs || end[i] >= windowEndMs) && !rule.Loses(call)
+	}
+
+	// Find the earliest arrival among the requests that completed after the warm-up.
+	firstArrivalMs := math.Inf(1)
+	for i, completed := range r.Completed {
 		if completed && !r.inWarmUp(end[i]) {
 			firstArrivalMs = min(firstArrivalMs, arrival[i])
 		}
 	}
 
 	// An incomplete request is lost, with two exceptions: it belongs to the warm-up or arrived after the window, or the
-	// planned end cut it off before it had taken longer than the slowest completed request.
+	// planned end cut it off and the rule for such requests spares it.
 	for i, completed := range r.Completed {
 		switch {
 		case completed:
-			r.servedByRow[i] = r.Contains(end[i])
+			r.servedByRow[i] = r.Covers(firstMs[i], end[i])
 		case r.inWarmUp(end[i]) && arrival[i] < firstArrivalMs, arrival[i] > windowEndMs:
-		case (end[i] >= cutOffMs || end[i] >= windowEndMs) && end[i]-arrival[i] <= maxE2EMs:
+		case isSpared(i):
 		default:
 			r.lostByRow[i] = true
 			r.numLostWithoutRow = max(0, r.numLostWithoutRow-1)
 		}
 	}
+}
+
+func (r *comparedRun) slowestCalls() (slowest metrics.SlowestCalls) {
+	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
+	tpot := r.Requests.Numbers(TPOT.Column)
+	for i, completed := range r.Completed {
+		if completed {
+			slowest.Add(end[i]-arrival[i], tpot[i])
+		}
+	}
+	return slowest
 }
 
 func (r *comparedRun) inWarmUp(atMs float64) bool { return r.StartMs > 0 && atMs <= r.StartMs }

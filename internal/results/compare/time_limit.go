@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -32,16 +31,7 @@ func (c *comparison) excuseTimeLimit() {
 // wait by design.
 func (r *comparedRun) excuseCutOff() {
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
-	tokens, tpot := r.Requests.Numbers("output_tokens"), r.Requests.Numbers(TPOT.Column)
-	var slowest slo.SlowestCalls
-	for i, completed := range r.Completed {
-		if completed {
-			slowest.E2EMs = max(slowest.E2EMs, end[i]-arrival[i])
-		}
-		if completed && tpot[i] > slowest.TPOTMs {
-			slowest.TPOTMs = tpot[i]
-		}
-	}
+	tokens, slowest := r.Requests.Numbers("output_tokens"), r.slowestCalls()
 
 	reasons, mayWait := r.Requests.Texts("reason"), r.IsBatchJob()
 	for i, lost := range r.lostByRow {

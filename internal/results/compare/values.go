@@ -157,14 +157,25 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Bootstrap, segments []uint8
 
 	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(
 		r.scaleToProduced(sumServed("output_tokens")), durationsMs)
-	r.figureValues[figureVariant{key: requestThroughputKey}] = bootstrap.Ratio(served, durationsMs)
-	r.figureValues[figureVariant{key: goodputKey}] = bootstrap.Ratio(good, durationsMs)
+	r.figureValues[figureVariant{key: requestThroughputKey}] = bootstrap.Ratio(r.scaleToEnded(served), durationsMs)
+	r.figureValues[figureVariant{key: goodputKey}] = bootstrap.Ratio(r.scaleToEnded(good), durationsMs)
 	r.figureValues[figureVariant{key: attainmentKey}] = bootstrap.Ratio(good, due)
 	r.figureValues[figureVariant{key: cacheHitRatioKey}] = bootstrap.Ratio(
 		sumServed("cached_tokens"), sumServed("input_tokens"))
 }
 
-// scaleToProduced rescales the output tokens of the requests that ended in the window, so that they add up to the
+// scaleToEnded rescales counts of measured requests to the requests that ended in the window, which the summary's
+// throughput counts.
+func (r *comparedRun) scaleToEnded(counts stats.SegmentTotals) stats.SegmentTotals {
+	if numServed := r.Calls - r.Lost; numServed > 0 {
+		for k := range counts {
+			counts[k] *= float64(r.NumEnded()) / float64(numServed)
+		}
+	}
+	return counts
+}
+
+// scaleToProduced rescales the output tokens of the measured requests, so that they add up to the
 // tokens produced in the window. The summary's throughput counts the latter.
 func (r *comparedRun) scaleToProduced(tokens stats.SegmentTotals) stats.SegmentTotals {
 	produced := r.Figure(summarykey.OutputThroughput) * (r.EndMs - r.StartMs) / 1000

@@ -152,10 +152,16 @@ func TestACallWaitedLongestForTheTierWithMostOfItsBlocks(t *testing.T) {
 
 func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 	sla := metrics.SLA{TTFTMs: new(999.0), ITLMs: new(300.0), E2EMs: new(1599.0)}
-	for want, window := range map[[numBounds]bool]metrics.Measurement{
-		{boundTTFT: true, boundE2E: true}: {Windowed: true, StartMs: 1999, EndMs: 2600},
-		{boundE2E: true}:                  {Windowed: true, StartMs: 2000, EndMs: 2600},
-		{}:                                {Windowed: true, EndMs: 2599},
+	both := [numBounds]bool{boundTTFT: true, boundE2E: true}
+
+	// The call gets its first token at 2,000 ms, and ends at 2,600 ms.
+	for window, want := range map[metrics.Measurement][numBounds]bool{
+		{Windowed: true, StartMs: 1999, EndMs: 2000}:                    both,
+		{Windowed: true, StartMs: 2000, EndMs: 2600}:                    {},
+		{Windowed: true, EndMs: 1999}:                                   {},
+		{Windowed: true, StartMs: 1999, EndMs: 2600, CountsByEnd: true}: both,
+		{Windowed: true, StartMs: 2000, EndMs: 2600, CountsByEnd: true}: {boundE2E: true},
+		{Windowed: true, EndMs: 2599, CountsByEnd: true}:                {},
 	} {
 		c := &Call{slo: &sla}
 		c.checkSLO(simulatedRecord(1000, 0, 0), &window)

@@ -10,20 +10,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
 )
 
-// addToObjectives counts a completed row by the summary's rules: its TTFT if the first token falls inside the window,
-// and its other latencies if its end does.
-func addToObjectives(tally *objective.Tally, row *metrics.Row, window *metrics.Measurement) {
-	ttftMs := math.NaN()
-	if window.Contains(row.FirstMs) {
-		ttftMs = row.TTFTMs()
-	}
+// addToObjectives counts a completed row that the window covers.
+func (r *Run) addToObjectives(tally *objective.Tally, record *rundir.Record) {
+	row := &record.Row
+	tally.AddWithCeiling(row.Class, row.TTFTMs(), row.TPOTMs(), row.TPOTCeilingMs, row.E2EMs(), row.OutputTokens)
 
-	if window.Contains(row.EndMs) {
-		tally.AddWithCeiling(row.Class, ttftMs, row.TPOTMs(), row.TPOTCeilingMs, row.E2EMs(), row.OutputTokens)
-	} else if !math.IsNaN(ttftMs) {
-		tally.AddTimes(row.Class, ttftMs, math.NaN(), math.NaN(), 0)
+	if r.showsStream(record) { // a log's latencies cover the requests that have them
+		lacksTPOT := objective.LacksTPOT(record.TPOTAtMostMs(), row.FirstMs, row.SecondMs, row.OutputTokens)
+		tally.AddUntimed(row.Class, record.TTFTMs, lacksTPOT)
 	}
 }
 
@@ -63,18 +60,17 @@ func (r *Run) markSlowSamples() {
 	limits := r.Target.Limits(o.Class)
 	*[numBounds]**float64{&limits.TTFTMs, &limits.ITLMs, &limits.E2EMs}[bound] = &o.LimitMs
 
-	window := r.measurement()
 	calls := lists.Filter(r.calls, func(c *Call) bool {
 		isInClass := o.LimitsGaps() || r.Target.OwnTargets() == nil || c.class == o.Class
-		return c.isMeasured && isInClass && !math.IsNaN(c.sampleMs(bound, &window))
+		return c.isMeasured && isInClass && !math.IsNaN(c.sampleMs(bound))
 	})
 	slices.SortStableFunc(calls, func(a, b *Call) int {
-		return cmp.Compare(b.sampleMs(bound, &window), a.sampleMs(bound, &window))
+		return cmp.Compare(b.sampleMs(bound), a.sampleMs(bound))
 	})
 
 	// No row says which request had a long gap, so at least the tenth with the highest TPOT stands in.
 	for i, c := range calls {
-		if c.sampleMs(bound, &window) > o.LimitMs || (o.LimitsGaps() && 10*i < len(calls)) {
+		if c.sampleMs(bound) > o.LimitMs || (o.LimitsGaps() && 10*i < len(calls)) {
 			c.isOnlySlowSample = !c.missesSLO()
 			c.missedBounds[bound] = true
 			c.slo = &limits
@@ -94,9 +90,9 @@ func boundOf(o metrics.Objective) latencyBound {
 }
 
 // sampleMs returns a latency of a measured call, or NaN if it is no sample.
-func (c *Call) sampleMs(b latencyBound, window *metrics.Measurement) float64 {
+func (c *Call) sampleMs(b latencyBound) float64 {
 	switch {
-	case b == boundTTFT && c.hasFirstToken && window.Contains(c.firstTokenMs):
+	case b == boundTTFT && c.hasFirstToken:
 		return c.ttftMs()
 	case b == boundTPOT && c.ceilingMs > 0:
 		return c.ceilingMs

@@ -158,3 +158,56 @@ func TestACallKeepsWhatItsRowSaysOfFaultsAndCaches(t *testing.T) {
 	expect.Equal(t, "cached tokens without an admission", c.cachedTokens, -1)
 	expect.Equal(t, "interrupted by a loss", c.lostInstance, true)
 }
+
+// The window lasts from 1 s to 3 s. The rows arrive at 0, so all of them miss a TTFT of 100 ms.
+func TestAnOlderWindowKeepsItsAttainmentUnderItsOwnSLO(t *testing.T) {
+	ownSLO := metrics.SLA{TTFTMs: new(100.0)}
+	for name, c := range map[string]struct {
+		isOlder             bool
+		target              *metrics.SLA
+		numCalls, numMissed int64
+	}{
+		"today's run":         {numCalls: 2, numMissed: 2},
+		"an older run":        {isOlder: true, numCalls: 3, numMissed: 1},
+		"the same, as a flag": {isOlder: true, target: &ownSLO, numCalls: 3, numMissed: 1},
+		"under another --slo": {isOlder: true, target: &metrics.SLA{TTFTMs: new(200.0)}, numCalls: 2, numMissed: 2},
+	} {
+		summary := metrics.Summary{Goodput: &metrics.Goodput{SLA: ownSLO}}
+		summary.Measured = metrics.Measurement{Windowed: true, StartMs: 1000, EndMs: 3000, CountsByEnd: c.isOlder}
+		dir := writeRunDir(t, rundir.Info{}, summary,
+			completedRow(500, 2000), completedRow(600, 2000), completedRow(1500, 2500), completedRow(2500, 3500))
+
+		run, err := Read(dir, c.target)
+
+		expect.NoError(t, err)
+		expect.Equal(t, name, run.countCalls(), missCounts{total: c.numCalls, numMissed: c.numMissed})
+	}
+}
+
+// One request completes after 2 s. Another is cut off after 1.5 s, so only an E2E limit below that loses it.
+func TestTheTargetDecidesWhetherACutOffCallIsLost(t *testing.T) {
+	tight, loose := metrics.SLA{E2EMs: new(1000.0)}, metrics.SLA{E2EMs: new(9000.0)}
+	cutOff := metrics.Row{
+		Status: metrics.Unfinished, Reason: metrics.TimeCap, Bucket: -1,
+		ArrivalMs: 1500, FirstMs: 1600, LastMs: 3000, EndMs: 3000, InputTokens: 10, OutputTokens: 3,
+	}
+
+	for name, c := range map[string]struct {
+		own, target          metrics.SLA
+		storedLost, wantLost int64
+	}{
+		"a tighter limit": {own: loose, target: tight, wantLost: 1},
+		"a looser limit":  {own: tight, target: loose, storedLost: 1},
+		"the same limit":  {own: tight, target: tight, storedLost: 1, wantLost: 1},
+	} {
+		summary := metrics.Summary{Goodput: &metrics.Goodput{SLA: c.own}}
+		summary.Tasks = &metrics.TaskSummary{Profile: &metrics.Profile{CutOffMs: 3000}}
+		summary.Measured = metrics.Measurement{Windowed: true, StartMs: 1000, EndMs: 3000, Lost: c.storedLost}
+		dir := writeRunDir(t, rundir.Info{}, summary, completedRow(1100, 2000), cutOff)
+
+		run, err := Read(dir, &c.target)
+
+		expect.NoError(t, err)
+		expect.Equal(t, name, run.countCalls().numLost, c.wantLost)
+	}
+}

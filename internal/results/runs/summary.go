@@ -91,21 +91,32 @@ func (r *Run) Objectives() (results metrics.ObjectiveResults) {
 	return results
 }
 
-// OfMeasured copies a column, with NaN for requests that did not complete inside the window. For ttft_ms, a completed
-// request counts if its first token falls inside the window.
+// OfMeasured copies a column, with NaN for requests that did not complete, or that the window does not cover.
 func (r *Run) OfMeasured(column string) []float64 {
 	values, measured := r.OfCompleted(column, math.NaN()), r.Measured()
-	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
-	for i, v := range values {
-		atMs := end[i]
-		if column == "ttft_ms" {
-			atMs = arrival[i] + v
-		}
-		if !measured.Contains(atMs) {
+	covers := measured.Covers
+	if column == "ttft_ms" {
+		covers = measured.CoversTTFT
+	}
+
+	firstMs, endMs := r.FirstTokenTimesMs(), r.Requests.Numbers("end_ms")
+	for i := range values {
+		if !covers(firstMs[i], endMs[i]) {
 			values[i] = math.NaN()
 		}
 	}
 	return values
+}
+
+// FirstTokenTimesMs returns when each request got its first token, or NaN. A window often begins or ends with the very
+// pass that produces such a token, so the sum of the arrival and the TTFT must not be rounded up beyond that pass.
+func (r *Run) FirstTokenTimesMs() []float64 {
+	const roundingMs = 1e-6
+	timesMs := slices.Clone(r.Requests.Numbers("arrival_ms"))
+	for i, ttftMs := range r.Requests.Numbers("ttft_ms") {
+		timesMs[i] += ttftMs - roundingMs
+	}
+	return timesMs
 }
 
 // Findings returns the findings of the run. For a run of an older version, which stored none, it

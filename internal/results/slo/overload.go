@@ -2,32 +2,20 @@ package slo
 
 import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
-	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// OverloadOf returns [Facts].Overload. It reads only the parts of a summary that a trial keeps too. These lack the
-// periods of long queues, but a finding that repeats the one on such a period shows that the servers were full.
-func OverloadOf(s *metrics.Summary) objective.Overload {
-	queue, load := optional.Or(s.Queue, metrics.Queue{}), optional.Or(s.Load, metrics.Load{})
-	cause, _ := findingOnCause(s.Findings)
-
-	return objective.QueueSigns{
-		IsSaturated:    optional.Or(s.Saturation.State, false),
-		HasFullServers: cause.SameCauseAs != "",
-		WaitMs:         queue.WaitMs,
-		ServiceMs:      queue.ServiceMs,
-		MeanE2EMs:      s.Latencies.E2E.Mean,
-		Limit:          load.Concurrency,
-		SlotWaitMs:     load.SlotWaitMs,
-		NumHeld:        load.HeldTasks,
-		NumTasks:       load.Tasks,
-	}.Overload()
+// StoredOverload returns what is overloaded in a stored result. stored is nil if the result lacks it.
+func StoredOverload(stored *objective.Overload, findings metrics.Findings) objective.Overload {
+	if stored != nil {
+		return *stored
+	}
+	return OverloadOfFindings(findings)
 }
 
-// OverloadOfFindings estimates [OverloadOf] for a row of sweep.json whose trial is not at hand. Such a row keeps neither
-// the queue nor the limit. A finding that blames the fleet has a remedy, or repeats a finding that has.
+// OverloadOfFindings estimates [metrics.Summary.Overload] for a result of a version up to 0.18.0, which did not store
+// it. In those versions, a finding that blames the fleet has a remedy, or repeats a finding that has.
 func OverloadOfFindings(findings metrics.Findings) objective.Overload {
 	cause, found := findingOnCause(findings)
 	blamesFleet := cause.Advice.Text != "" || cause.SameCauseAs != ""

@@ -5,10 +5,11 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func TestASummaryAndItsFindingsAgreeOnWhatIsOverloaded(t *testing.T) {
+func TestASummarySaysWhatIsOverloaded(t *testing.T) {
 	const e2eMs = 10_000
 	longQueue := &metrics.Period{ToMs: 9000, Requests: 100, LongestWaitMs: 8000, Periods: 1}
 	peak := &metrics.Period{ToMs: 2000, Requests: 50, LongestWaitMs: 8000, Periods: 1}
@@ -39,6 +40,27 @@ func TestASummaryAndItsFindingsAgreeOnWhatIsOverloaded(t *testing.T) {
 		}
 
 		expect.Equal(t, name, FactsOf(s).Overload, c.want)
-		expect.Equal(t, name+", by its findings", OverloadOfFindings(s.Findings).IsAtLimit, c.want.IsAtLimit)
+	}
+}
+
+func TestOnlyAnOlderResultIsJudgedByItsFindings(t *testing.T) {
+	heldBack := metrics.Finding{Code: "concurrency_cap"}
+	withoutRemedy := metrics.Finding{Code: "overload"}
+	withRemedy := metrics.Finding{Code: "overload", Advice: advice.Advice{Text: "add instances"}}
+	repeated := metrics.Finding{Code: "overload", SameCauseAs: "overload"}
+
+	for name, c := range map[string]struct {
+		stored    *objective.Overload
+		findings  metrics.Findings
+		isAtLimit bool
+	}{
+		"stored as the fleet":    {stored: &objective.Overload{}, findings: metrics.Findings{heldBack, withoutRemedy}},
+		"stored as the limit":    {stored: &objective.Overload{IsAtLimit: true}, isAtLimit: true},
+		"older, at the limit":    {findings: metrics.Findings{heldBack, withoutRemedy}, isAtLimit: true},
+		"older, with a remedy":   {findings: metrics.Findings{heldBack, withRemedy}},
+		"older, with a period":   {findings: metrics.Findings{heldBack, withRemedy, repeated}},
+		"older, without a limit": {findings: metrics.Findings{withoutRemedy}},
+	} {
+		expect.Equal(t, name, StoredOverload(c.stored, c.findings).IsAtLimit, c.isAtLimit)
 	}
 }

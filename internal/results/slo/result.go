@@ -20,8 +20,8 @@ type Result struct {
 	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
 	// MissedBy is the cause of a miss that the figures above do not show, or "".
 	MissedBy Cause `json:"missed_by,omitempty"`
-	// WhatIsOverloaded says what is overloaded if MissedBy is [ByOverload]. Only the run's trial stores it.
-	WhatIsOverloaded objective.Overload `json:"-"`
+	// WhatIsOverloaded says what is overloaded if MissedBy is [ByOverload]. Versions up to 0.18.0 did not store it.
+	WhatIsOverloaded *objective.Overload `json:"overload,omitempty"`
 }
 
 // Cause is a reason for a miss that neither an attainment nor an objective shows.
@@ -36,8 +36,8 @@ const (
 	BySustainedTraffic Cause = "sustained_traffic" // a short log passes, but its repeats do not
 )
 
-// Clause words the cause, or returns "" if there is none.
-func (c Cause) Clause(overload objective.Overload) string {
+// Clause words the cause, or returns "" if there is none. overload is nil if it is unknown.
+func (c Cause) Clause(overload *objective.Overload) string {
 	switch c {
 	case ByStart:
 		return "the servers would not start"
@@ -46,7 +46,7 @@ func (c Cause) Clause(overload objective.Overload) string {
 	case BySustainedTraffic:
 		return SustainedMissReason
 	case ByOverload:
-		if overload.IsAtLimit {
+		if overload != nil && overload.IsAtLimit {
 			return overload.Clause()
 		}
 		return "the fleet cannot keep up"

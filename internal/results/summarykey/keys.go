@@ -119,6 +119,7 @@ const (
 	Faults       = "faults"
 	Findings     = "findings"
 	Warming      = "warming"
+	Overload     = "overload"
 	NumFindings  = "findings.#"
 	NotRead      = "not_read"
 	NumBuckets   = "per_bucket.#"

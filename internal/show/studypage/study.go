@@ -62,8 +62,8 @@ func restoreOverloads(r *study.Recommendation, trialsDir string) {
 		if fleet == nil {
 			continue
 		}
-		if t := store.Get(fleet.Digest); t != nil {
-			fleet.WhatIsOverloaded = t.Overload()
+		if t := store.Get(fleet.Digest); t != nil && fleet.WhatIsOverloaded == nil {
+			fleet.WhatIsOverloaded = new(t.Overload())
 		}
 	}
 }

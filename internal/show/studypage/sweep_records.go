@@ -62,12 +62,13 @@ func (s *storedSweep) completeRecords(records []study.Record) {
 			Objectives metrics.ObjectiveResults
 			Findings   metrics.Findings
 			Warming    *metrics.Warming
+			Overload   *metrics.Overload
 			Settings   json.RawMessage
 		}
 		if json.Unmarshal([]byte(rowsByDigest[r["digest"]].Raw), &details) == nil {
 			r.SetObjectives(details.Objectives)
 			attachSigns(r, details.Findings, details.Warming)
-			r.SetOverload(slo.OverloadOfFindings(details.Findings))
+			r.SetOverload(slo.StoredOverload(details.Overload, details.Findings))
 			r.SetSettings(details.Settings)
 		}
 	}

@@ -106,11 +106,11 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 
 // whyItMisses returns a sentence with the cause or the figure by which the trial at the user's load misses the SLO.
 func (r *setupResult) whyItMisses(trial *study.Point) string {
-	switch overload := slo.OverloadOfFindings(trial.Findings); {
+	switch overload := slo.StoredOverload(trial.WhatIsOverloaded, trial.Findings); {
 	case trial.MissedBy == slo.ByOverload && !overload.IsAtLimit:
 		return "Your load overloads this setup, so its queue keeps growing."
 	case trial.MissedBy != "":
-		return "At your load, " + trial.MissedBy.Clause(overload) + "."
+		return "At your load, " + trial.MissedBy.Clause(&overload) + "."
 	case trial.Objectives.Missed():
 		return "At your load, " + trial.Objectives.Tightest().String() + "."
 	}

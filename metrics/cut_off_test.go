@@ -1,0 +1,51 @@
+package metrics
+
+import (
+	"math"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func TestACallIsStalledIfItsOutputDoesNotExplainItsTime(t *testing.T) {
+	// 100 tokens at twice the slowest TPOT explain 2 s beyond the slowest completed call.
+	slowest := SlowestCalls{E2EMs: 5000, TPOTMs: 10}
+
+	expect.Equal(t, "after 7 s", slowest.ShowsStall(7000, 100), false)
+	expect.Equal(t, "just later", slowest.ShowsStall(7001, 100), true)
+	expect.Equal(t, "without output", slowest.ShowsStall(5001, 0), true)
+}
+
+// The window lasts from 15 s to 60 s. The slowest completed call took 30 s, and none took over 50 ms for a token.
+func TestACutOffCallIsLostOnlyIfItIsSureToBeLate(t *testing.T) {
+	window := Measurement{Windowed: true, StartMs: 15_000, EndMs: 60_000}
+	e2eLimit := &SLA{E2EMs: new(20_000.0)}
+	fromWarmUp := CutOffCall{ArrivalMs: 9000, FirstMs: 10_000, EndMs: 60_000, OutputTokens: 1000}
+	after25s := CutOffCall{ArrivalMs: 35_000, FirstMs: 36_000, EndMs: 60_000, OutputTokens: 500}
+
+	for name, c := range map[string]struct {
+		call     CutOffCall
+		sla      *SLA
+		isWhole  bool
+		wantLost bool
+	}{
+		"younger than the slowest":     {call: after25s},
+		"over its E2E limit":           {call: after25s, sla: e2eLimit, wantLost: true},
+		"the same without a window":    {call: after25s, sla: e2eLimit, isWhole: true},
+		"streaming since the warm-up":  {call: fromWarmUp, sla: e2eLimit},
+		"that without a window":        {call: fromWarmUp, isWhole: true, wantLost: true},
+		"within its E2E limit":         {call: CutOffCall{ArrivalMs: 45_000, FirstMs: 46_000, EndMs: 60_000}, sla: e2eLimit},
+		"older than the slowest":       {call: CutOffCall{ArrivalMs: 20_000, FirstMs: 21_000, EndMs: 60_000, OutputTokens: 800}, wantLost: true},
+		"stalled since the warm-up":    {call: CutOffCall{ArrivalMs: 9000, FirstMs: 10_000, EndMs: 60_000, OutputTokens: 100}, wantLost: true},
+		"waiting since the warm-up":    {call: CutOffCall{ArrivalMs: 9000, FirstMs: math.NaN(), EndMs: 60_000}, wantLost: true},
+		"outlasting a grace period":    {call: CutOffCall{ArrivalMs: 9000, FirstMs: 10_000, EndMs: 90_000, OutputTokens: 1600}, wantLost: true},
+		"first token after the window": {call: CutOffCall{ArrivalMs: 59_000, FirstMs: 61_000, EndMs: 85_000}, sla: e2eLimit},
+	} {
+		rule := CutOffRule{Measured: &window, Slowest: SlowestCalls{E2EMs: 30_000, TPOTMs: 50}, LoadEndMs: 60_000, SLA: c.sla}
+		if c.isWhole {
+			rule.Measured = &Measurement{}
+		}
+
+		expect.Equal(t, name, rule.Loses(c.call), c.wantLost)
+	}
+}
