@@ -65,8 +65,8 @@ func (s *Summary) CutOffRule(slowest SlowestCalls, sla *SLA) CutOffRule {
 }
 
 // Loses reports whether a call counts as lost. It does if it had taken longer than every completed call, which is often
-// the only sign that a run is too short. In a window, it also does if it was over its E2E limit, because otherwise only
-// the short calls would be held to that limit.
+// the only sign that a run is too short. In a window, it also does if it was starved, or was over its E2E limit, because
+// otherwise only the short calls would be held to that limit.
 func (rule *CutOffRule) Loses(call CutOffCall) bool {
 	tookMs := call.EndMs - call.ArrivalMs
 	outlastsAll := tookMs > rule.Slowest.E2EMs
@@ -76,7 +76,7 @@ func (rule *CutOffRule) Loses(call CutOffCall) bool {
 		return outlastsAll
 	case rule.streamsFromWarmUp(call):
 		return false
-	case outlastsAll:
+	case outlastsAll, rule.starvedThroughWindow(call):
 		return true
 	case rule.SLA == nil:
 		return false
@@ -85,6 +85,14 @@ func (rule *CutOffRule) Loses(call CutOffCall) bool {
 	limitMs := rule.SLA.For(call.Class).E2EMs
 	beganInWindow := rule.Measured.Contains(optional.IfNaN(call.FirstMs, call.ArrivalMs))
 	return beganInWindow && limitMs != nil && tookMs > *limitMs
+}
+
+// starvedThroughWindow reports whether a call has waited longer for its first token than the window lasts. No window of
+// that length could measure such a call, so a scheduler would look better the more calls it left waiting.
+func (rule *CutOffRule) starvedThroughWindow(call CutOffCall) bool {
+	window := rule.Measured
+	servedMs := optional.IfNaN(call.FirstMs, call.EndMs)
+	return window.Windowed && servedMs >= window.EndMs && servedMs-call.ArrivalMs > window.EndMs-window.StartMs
 }
 
 // streamsFromWarmUp reports whether a call got its first token in the warm-up, and was still getting tokens when a time

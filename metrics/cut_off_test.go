@@ -49,3 +49,13 @@ func TestACutOffCallIsLostOnlyIfItIsSureToBeLate(t *testing.T) {
 		expect.Equal(t, name, rule.Loses(c.call), c.wantLost)
 	}
 }
+
+// The window lasts 45 s. A long answer from the warm-up took 80 s, so no call that is cut off has outlasted it.
+func TestACallThatWaitedLongerThanTheWindowIsLost(t *testing.T) {
+	window := Measurement{Windowed: true, StartMs: 15_000, EndMs: 60_000}
+	rule := CutOffRule{Measured: &window, Slowest: SlowestCalls{E2EMs: 80_000, TPOTMs: 50}, LoadEndMs: 60_000}
+
+	expect.Equal(t, "a wait of 46 s", rule.Loses(CutOffCall{ArrivalMs: 20_000, FirstMs: 66_000, EndMs: 90_000}), true)
+	expect.Equal(t, "a wait of 44 s", rule.Loses(CutOffCall{ArrivalMs: 20_000, FirstMs: 64_000, EndMs: 90_000}), false)
+	expect.Equal(t, "no token in 50 s", rule.Loses(CutOffCall{ArrivalMs: 10_000, FirstMs: math.NaN(), EndMs: 60_000}), true)
+}

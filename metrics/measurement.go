@@ -20,7 +20,7 @@ type Measurement struct {
 	// warm-up; a call that arrived after the window; and a call that the planned end of the run cut off, if the
 	// [CutOffRule] spares it.
 	Lost    int64
-	CutOff  int64 // those of Lost that the planned end of the run cut off
+	CutOff  int64 // those of Lost that the planned end of the run cut off, unless the fleet had starved them
 	Clipped int64 // completed, but cut short; see [Row.CutShort]
 	Good    int64 // served in full and within the SLA; −1 without one
 	// Unproven counts the calls that are not Good only because of their ceilings; see [SLA.MissesOnlyByCeiling].
@@ -440,8 +440,11 @@ func (t *windowTally) finish(overall *windowTally, sla *SLA) Measurement {
 		rule.LoadEndMs = overall.profile.CutOffMs
 	}
 	for _, call := range t.cutOffCalls {
-		if rule.Loses(call) {
-			t.Lost++
+		if !rule.Loses(call) {
+			continue
+		}
+		t.Lost++
+		if !rule.starvedThroughWindow(call) {
 			t.CutOff++
 		}
 	}

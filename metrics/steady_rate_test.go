@@ -11,7 +11,7 @@ import (
 func steadyOverload() *Summary {
 	s := summaryOfTenRequests()
 	s.Saturation.State = new(true)
-	s.Measured = Measurement{Windowed: true, StartMs: 10_000, EndMs: 410_000, Calls: 200}
+	s.Measured = Measurement{Windowed: true, StartMs: 10_000, EndMs: 410_000, Calls: 200, Ended: 200}
 	s.Accounting.Completed = 400
 	s.OutputTokens = 400 * 50
 	s.Latencies.TPOT.Mean = 20
@@ -29,8 +29,8 @@ func TestOnlyASteadyOverloadGivesTheRateThatItCompletes(t *testing.T) {
 		"no window":                  {change: func(s *Summary) { s.Measured.Windowed = false }},
 		"a ramp-down of a tenth":     {change: func(s *Summary) { s.Load.SpanS = 370 }, isSteady: true},
 		"a longer ramp-down":         {change: func(s *Summary) { s.Load.SpanS = 369 }},
-		"199 requests":               {change: func(s *Summary) { s.Measured.Calls = 199 }},
-		"199 that completed":         {change: func(s *Summary) { s.Measured.Lost = 1 }},
+		"199 requests":               {change: func(s *Summary) { s.Measured.Ended = 199 }},
+		"199 in an older window":     {change: func(s *Summary) { s.Measured.CountsByEnd, s.Measured.Lost = true, 1 }},
 	} {
 		s := steadyOverload()
 		c.change(s)
@@ -78,7 +78,7 @@ func TestAQueueAtTheConcurrencyLimitIsNotBlamedOnTheFleet(t *testing.T) {
 	expect.Equal(t, "a steady run", s.Headline(), want)
 	expect.Equal(t, "a stored run", roundTripSummary(t, s, false).Headline(), want)
 
-	s.Measured.Calls = 10
+	s.Measured.Ended = 10
 	expect.Equal(t, "a short run", s.Headline(), opening+"they wait there for 3.00 s on average.")
 }
 
