@@ -347,6 +347,9 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	if slices.ContainsFunc(pools, (*pool).hasAdapterSlots) { // see [Config.adapterSlotFindings]
 		unmodelled = slices.DeleteFunc(unmodelled, servercmd.IsSlotFlag)
 	}
+	if !slices.ContainsFunc(pools, func(p *pool) bool { return !s.replacesDrafter(p) }) {
+		unmodelled = slices.DeleteFunc(unmodelled, servercmd.IsDrafterFlag)
+	}
 	if i := slices.Index(unmodelled, "--no-enable-prefix-caching"); i >= 0 && s.config.Engine.EnablePrefixCaching {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
 		findings.Add("unmodelled_flag",
@@ -379,6 +382,7 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 		instances += p.numInstances
 	}
 
+	findings.Join(s.draftShapeFindings(pools)...)
 	findings.Join(s.startupFindings(pools)...)
 	findings.Join(s.kvEventFindings(pools)...)
 

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -42,10 +43,10 @@ func (c *Config) settleAcceptance() {
 const fallbackRatesKey = tunable.Drafts + ".fallback_acceptance"
 
 // shortenRates cuts a list of acceptance rates to the draft tokens of a study's point. A rate depends only on the drafts
-// before it, so the first rates hold for fewer drafts too. Outside a study, a list that is too long is a mistake.
+// before it, so the first rates hold for fewer drafts too. Outside a study, the user's own list must not be too long.
 func (c *Config) shortenRates(p *pool, commonKey string) {
 	origin, _ := c.keyTracker.Written(p.keyOf(tunable.DraftTokens))
-	if origin.Kind != keys.Varied && origin.Kind != keys.Searched {
+	if origin.Kind != keys.Varied && origin.Kind != keys.Searched && c.hasUsersAcceptance(p.keyOf(commonKey)) {
 		return
 	}
 
@@ -165,10 +166,54 @@ func (p *pool) resolveDrafts() error {
 		const method = usererr.Key(tunable.DraftMethod)
 		unknown := usererr.Needs(usererr.This, "a method").
 			Because("%s is not known to have MTP layers", cmp.Or(p.Latency.ModelName, "the model")).
-			Remedy("Set %s to that of your server: eagle, ngram, dflash, dspark or mtp.", method)
+			Remedy("Set %s to that of your server: eagle, eagle3, ngram, dflash, dspark or mtp.", method)
 		return invalid.Setting(tunable.DraftTokens, s.NumTokens, unknown)
 	}
 	return nil
+}
+
+// drafts returns the speculative decoding of a resolved pool, which is zero if it is off.
+func (p *pool) drafts() engine.Speculative {
+	return *cmp.Or(p.Engine.Speculative, &engine.Speculative{})
+}
+
+// servedModel returns the model of a resolved pool, or without a GPU that of its server's command, or nil.
+func (p *pool) servedModel() *arch.Model {
+	d := p.deployment()
+	if d.Facts.CommandModel == "" {
+		return d.Checkpoint()
+	}
+	model, _ := p.loader.Model(d.Facts.CommandModel) // a run without a GPU needs no known model
+	return model
+}
+
+// turnsDraftsOff reports whether the user has asked a resolved pool for no drafts, whatever its server's command says.
+func (p *pool) turnsDraftsOff() bool {
+	return p.Engine.Speculative == nil && p.isSet(tunable.DraftTokens)
+}
+
+// replacesDrafter reports whether a pool runs without the drafter of its server's command, modelled or not.
+func (s serverKeySync) replacesDrafter(p *pool) bool {
+	if s.fleet == nil {
+		return false
+	}
+	ownMethod := s.fleet.PoolFor(p.role.String()).Command().DraftMethod(p.servedModel())
+	return p.turnsDraftsOff() || p.drafts().Method != ownMethod
+}
+
+// draftShapeFindings says if another number of draft tokens also changes the way in which the user's servers draft.
+func (s serverKeySync) draftShapeFindings(pools []*pool) (findings metrics.Findings) {
+	if s.fleet == nil {
+		return nil
+	}
+
+	for _, p := range pools {
+		command, drafts := s.fleet.PoolFor(p.role.String()).Command(), p.drafts()
+		if note := command.DraftShapeNote(drafts.Method, drafts.NumTokens, p.servedModel()); note != "" {
+			findings.Add("unmodelled_flag", "%s", note)
+		}
+	}
+	return findings
 }
 
 // draftFindings names an acceptance length without draft tokens, and the drafts that the user's rates leave out.

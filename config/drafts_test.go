@@ -29,7 +29,7 @@ func TestTheMethodIsTheServersOrElseMTP(t *testing.T) {
 		{model: "qwen3.6-27b", want: "mtp"},
 		{model: "gemma-4-31b", want: "mtp"},
 		{model: "qwen3.6-27b", command: `vllm serve -sc '{"method": "ngram", "num_speculative_tokens": 5}'`, want: "ngram"},
-		{model: "gemma-4-31b", command: "sglang serve", want: "needs a method"},
+		{model: "gemma-4-31b", command: "sglang serve", want: "mtp"},
 		{model: "llama-3.1-8b", want: "needs a method*not known to have MTP layers"},
 	} {
 		sources := draftSources(c.model, "num_speculative_tokens=2")
@@ -141,4 +141,38 @@ func TestAStudyMayTryFewerDraftsThanThereAreRates(t *testing.T) {
 			expect.Equal(t, numDrafts, lastPool(t, b).Engine.Speculative.Acceptance.Rates, rates[:min(numDrafts, 3)])
 		}
 	}
+}
+
+const eagle3OnSGLang = "sglang serve --model-path Qwen/Qwen3-8B --speculative-algorithm EAGLE3 --speculative-draft-model-path org/d"
+
+// SGLang's hook for drafts sets 48 requests, except for DeepSeek V4, which has 256. Without drafts, Reprise gives it
+// 2,048 on a GPU, and vLLM has 1,024 on an H200.
+func TestSGLangsLimitLastsOnlyAsLongAsItsDrafts(t *testing.T) {
+	const gpu, noDrafts = "latency.gpu=h200-sxm ", tunable.DraftTokens + "=0"
+	for _, c := range []struct {
+		command, set string
+		want         int
+	}{
+		{command: eagle3OnSGLang, set: gpu, want: 48},
+		{command: eagle3OnSGLang, want: 48},
+		{command: eagle3OnSGLang, set: gpu + noDrafts, want: 2048},
+		{command: eagle3OnSGLang, set: gpu + "engine.backend=vllm", want: 1024},
+		{command: eagle3OnSGLang + " --max-running-requests 48", set: gpu + noDrafts, want: 48},
+		{command: "sglang serve --model-path deepseek-ai/DeepSeek-V4-Flash --speculative-algorithm EAGLE", want: 256},
+	} {
+		cfg, err := Load(Sources{ServerCommand: c.command, Set: strings.Fields(c.set), Traceless: true})
+
+		expect.NoError(t, err)
+		expect.Equal(t, c, cfg.Engine.MaxNumSeqs, c.want)
+	}
+}
+
+func TestAServersRatesAreCutToFewerDrafts(t *testing.T) {
+	sources := draftSources("qwen3.6-27b", "num_speculative_tokens=1")
+	sources.ServerCommand = syntheticDrafts
+
+	cfg, err := Load(sources)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "rates", cfg.Engine.Speculative.Acceptance.Rates, []float64{0.5}) // a length of 1.5
 }

@@ -19,8 +19,9 @@ func (s serverKeySync) startupFindings(pools []*pool) (findings metrics.Findings
 		if len(s.fleet.Pools) == len(pools) {
 			serverPool, reasons = s.fleet.Pools[i], s.refusalsOfPool(i, p)
 		}
-		if command := serverPool.Command(); p.Engine.Speculative != nil && p.Engine.Backend == command.Engine() {
-			reasons = append(reasons, command.DraftRefusal(p.Engine.Speculative.Method, p.deployment().Checkpoint()))
+		if command := serverPool.Command(); p.Engine.Backend == command.Engine() && !p.turnsDraftsOff() {
+			drafts := p.drafts()
+			reasons = append(reasons, command.DraftRefusal(drafts.Method, drafts.NumTokens, p.servedModel()))
 		}
 
 		for _, reason := range reasons {

@@ -17,6 +17,7 @@ func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 	f.Version = s.Version
 	if command := s.commandFor(role); command != nil {
 		f.AttentionBackend = command.Value("attention-backend")
+		f.CommandModel = textIf(s.config.Latency.ModelName == "", command.Model())
 		f.HasOtherExecutor = command.HasOtherExecutor()
 		f.Version = cmp.Or(textIf(s.sourceKind != keys.Described, command.Version), s.Version)
 	}

@@ -18,8 +18,9 @@ func AssistantOf(m *arch.Model) string {
 }
 
 // DraftsWithMTP reports whether mtp is the usual method of an engine for the model m, which was loaded by the given name
-// or path. That includes a checkpoint that lacks the layers of its family. vLLM also runs Gemma 4's assistants that way
-// (hf_config_override in vllm/config/speculative.py).
+// or path. That includes a checkpoint that lacks the layers of its family. vLLM and SGLang also run Gemma 4's assistants
+// that way (hf_config_override, and _resolve_speculative_algorithm_alias).
 func DraftsWithMTP(name string, m *arch.Model, backend string) bool {
-	return DrafterOf(name, m).Method != "" || (backend == "vllm" && AssistantOf(m) != "")
+	runsAssistants := backend == "vllm" || backend == "sglang"
+	return DrafterOf(name, m).Method != "" || (runsAssistants && AssistantOf(m) != "")
 }

@@ -33,6 +33,7 @@ type Defaults struct {
 	PrefillDecodeInterval int
 	NoOverlapWithCaching  bool // the prefix cache turns overlap scheduling off
 	DraftSteps            int  // of EAGLE and MTP
+	DraftTopK             int  // the branches of each step, if they make a tree
 
 	// The KV cache.
 	BlockSize          int // under vLLM, the smallest that the kernels take

@@ -59,6 +59,7 @@ var rowsByBackend = map[string][]row{
 		setBy("_mamba_radix_cache_resolution", noOverlapWithCaching, typeIn("interns2_mobius")),
 		setBy("_auto_choose_speculative_params", draftSteps(3)),
 		setBy("_auto_choose_speculative_params", draftSteps(5), typeIn("llama")),
+		setBy("_auto_choose_speculative_params", draftTopK(4), typeIn("llama")),
 		setBy("_auto_choose_speculative_params", draftSteps(1), typeIn("ernie5_5_moe")),
 
 		// Pages that follow from the default attention backend. TensorRT-LLM's kernels need 64 tokens, and
@@ -141,6 +142,7 @@ func isTextLFM2(s *Server) bool { return isLFM2(s) && !takesImages(s) }
 
 func blockSize(tokens int) func(*Defaults)     { return func(d *Defaults) { d.BlockSize = tokens } }
 func draftSteps(steps int) func(*Defaults)     { return func(d *Defaults) { d.DraftSteps = steps } }
+func draftTopK(tokens int) func(*Defaults)     { return func(d *Defaults) { d.DraftTopK = tokens } }
 func fp8ExpertGroup(n int) func(*Defaults)     { return func(d *Defaults) { d.FP8ExpertGroup = n } }
 func graphTokens(n int) func(*Defaults)        { return func(d *Defaults) { d.GraphTokens = n } }
 func maxRunning(n int) func(*Defaults)         { return func(d *Defaults) { d.MaxRunning = n } }

@@ -196,14 +196,15 @@ func TestAWrongInvocationStartsNothing(t *testing.T) {
 
 func TestSettingsBecomeThoseThatFlagsCanState(t *testing.T) {
 	const host = "cluster.cache.l1_ratio=2;"
+	const noDrafts = `"engine.speculative.method":null}`
 	for _, c := range []struct{ keys, ownRole, given, want string }{
-		{sglangKey + "engine.max_num_seqs=64;engine.speculative={method: eagle, num_speculative_tokens: 3}", "", `{}`, `{"engine.max_num_seqs":64,"engine.speculative.method":"eagle"}`},
-		{sglangKey + host + "cluster.cache.l1_store_gbps=.inf", "", `{"cluster.cache.l1_ratio":2,"cluster.cache.l1_store_gbps":".inf"}`, `{"cluster.cache.l1_ratio":2}`},
+		{sglangKey + "engine.speculative={method: eagle, num_speculative_tokens: 3}", "", `{}`, `{"engine.speculative.method":"eagle"}`},
+		{sglangKey + host + "cluster.cache.l1_store_gbps=.inf", "", `{"cluster.cache.l1_ratio":2,"cluster.cache.l1_store_gbps":".inf"}`, `{"cluster.cache.l1_ratio":2,` + noDrafts},
 		// Twice 1,100 blocks of 2 MiB are 4.3 GiB.
-		{host + "engine.block_size=16;engine.num_gpu_blocks=1100;engine.max_model_len=4096", "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":5}`},
-		{disaggregatedKeys, "", `{"cluster.cache.storage.gib":9}`, `{}`},
-		{disaggregatedKeys + host, servercmd.Decode, `{"cluster.cache.l1_ratio":2}`, `{}`},
-		{sglangKey + disaggregatedKeys + host, "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":null,"cluster.cache.l1_ratio":null,"cluster.cache.storage":null}`},
+		{host + "engine.block_size=16;engine.num_gpu_blocks=1100;engine.max_model_len=4096", "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":5,` + noDrafts},
+		{disaggregatedKeys, "", `{"cluster.cache.storage.gib":9}`, `{` + noDrafts},
+		{disaggregatedKeys + host, servercmd.Decode, `{"cluster.cache.l1_ratio":2}`, `{` + noDrafts},
+		{sglangKey + disaggregatedKeys + host, "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":null,"cluster.cache.l1_ratio":null,"cluster.cache.storage":null,` + noDrafts},
 	} {
 		plan := fleetOf(t, c.keys).Plan
 		var settings map[string]json.RawMessage

@@ -25,11 +25,6 @@ func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings m
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
 
 	stateDrafts(p, settings)
-
-	// With speculative decoding, SGLang lowers its default batch limit.
-	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {
-		set(tunable.MaxNumSeqs, p.Engine.MaxNumSeqs)
-	}
 	if n := p.SafeSequences(); n > 0 && n < p.ServerSequences() {
 		set(tunable.MaxNumSeqs, n)
 	}
@@ -62,6 +57,7 @@ func stateDrafts(p *run.Pool, settings map[string]json.RawMessage) {
 		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool {
 			return strings.HasPrefix(key, tunable.Drafts+".")
 		})
+		settings[tunable.DraftMethod] = json.RawMessage("null") // a stored run without drafts has no key for them
 		return
 	}
 
@@ -69,7 +65,7 @@ func stateDrafts(p *run.Pool, settings map[string]json.RawMessage) {
 	if s.Method == checkpoint.DSpark && p.OwnDrafter().Method == checkpoint.DSpark {
 		settings[servercmd.DraftModelKey] = json.RawMessage(`""`)
 	}
-	if assistant := checkpoint.AssistantOf(p.Checkpoint()); assistant != "" && s.Method == "mtp" && p.Engine.Backend == "vllm" {
+	if assistant := checkpoint.AssistantOf(p.Checkpoint()); assistant != "" && s.Method == "mtp" {
 		settings[servercmd.DraftModelKey] = json.RawMessage(strconv.Quote(assistant))
 	}
 }

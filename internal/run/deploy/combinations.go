@@ -33,7 +33,7 @@ var refusedCombinations = map[string][]refusedCombination{
 	},
 	"sglang": {
 		refusedBy("check_pipeline_parallel_compat", pipelineStages, anyDrafts, outsidePrefillPool),
-		refusedBy("check_pipeline_parallel_compat", pipelineStages, draftMethodIn("ngram")),
+		refusedBy("check_pipeline_parallel_compat", pipelineStages, draftMethodIn("ngram eagle3")),
 		refusedBy("check_pipeline_parallel_compat",
 			modelIn("gigachat3_5 mimo_v2 mimo_v2_flash step3p5"), pipelineStages, draftMethodIn("eagle mtp")),
 		refusedBy("check_pipeline_parallel_compat", pipelineStages, delayedPrefills),
@@ -46,14 +46,13 @@ var refusedCombinations = map[string][]refusedCombination{
 		refusedBy("handle_a2a_moe", oneSided, noAttentionDP),
 		refusedBy("_handle_ngram", draftMethodIn("ngram"), attentionDP),
 		refusedBy("_handle_dspark", draftMethodIn("dspark"), attentionDP, allToAll, modelOtherThan("bailing_hybrid")),
-		refusedBy("apply_deepseek_v4_defaults", modelIn("deepseek_ref deepseek_v4"), draftMethodIn("ngram dflash")),
-		refusedBy("apply_deepseek_v4_defaults", modelIn("deepseek_ref deepseek_v4"), eagle3Drafts),
+		refusedBy("apply_deepseek_v4_defaults", modelIn("deepseek_ref deepseek_v4"), draftMethodIn("ngram eagle3 dflash")),
 		refusedBy("_deepseek_v4_num_host_pages",
 			modelIn("deepseek_ref deepseek_v4 deepseek_v41 ernie5_5_moe"), hostCacheInBytes),
-		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), draftMethodIn("ngram eagle mtp dflash")),
+		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), draftMethodIn("ngram eagle eagle3 mtp dflash")),
 		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), pipelineStages),
 		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), twoBatchOverlap),
-		refusedBy("_kimi_k31_overrides", modelIn("kimi_k31"), dividedContext, draftMethodIn("ngram eagle mtp")),
+		refusedBy("_kimi_k31_overrides", modelIn("kimi_k31"), dividedContext, draftMethodIn("ngram eagle eagle3 mtp")),
 		// These functions are in the models' files under arg_groups/model_overrides.
 		refusedBy("the model's overrides", modelIn("inkling2 inkling2_loop iquest_q1 lfm3 step5"), attentionDP),
 		refusedBy("the model's overrides", modelIn("iquest_q1 step5"), pipelineStages),
@@ -98,7 +97,7 @@ var nixlCombinations = []refusedCombination{
 	refusedBy("validate_remote_agent_handshake", mlaLayers, draftMethodIn("dflash"), dividedContext),
 	refusedBy("validate_remote_agent_handshake", unequalStateBlocks),
 	refusedBy("compute_nixl_compatibility_hash", unequalCacheFormats),
-	refusedBy("compute_nixl_compatibility_hash", unequalDrafts("eagle mtp dflash dspark")),
+	refusedBy("compute_nixl_compatibility_hash", unequalDrafts("eagle eagle3 mtp dflash dspark")),
 }
 
 // engineName returns the name of the real engine whose rules the deployment follows, or "".

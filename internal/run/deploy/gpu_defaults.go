@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/base/optional"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -167,10 +166,7 @@ func (r *resolver) noteGPUDefaults(rules string, settings *gpuSettings, chosen *
 	}
 
 	if chosen.Speculative {
-		r.notes.Findings.Add("speculative_batch",
-			"With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise%s.",
-			human.Counted(chosen.MaxSeqs, "request"),
-			advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests").Tail())
+		r.noteDraftLimit(chosen.MaxSeqs)
 	}
 }
 

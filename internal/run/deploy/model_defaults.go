@@ -1,10 +1,12 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/models/overrides"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -27,13 +29,37 @@ func (d *Deployment) ModelDefaults() overrides.Defaults {
 	})
 }
 
-// HasModelsSequenceLimit reports whether engine.max_num_seqs is a default that the engine lowers for this model.
+// HasModelsSequenceLimit reports whether engine.max_num_seqs is a default that the engine lowers for this model, or
+// for its drafts.
 func (d *Deployment) HasModelsSequenceLimit() bool {
 	if d.hasExplicitMaxSeqs || d.engineName() == "" {
 		return false
 	}
-	model := d.ModelDefaults()
-	return model.MaxRunning > 0 && !model.DraftsLimitRunning
+	return d.ModelDefaults().MaxRunning > 0
+}
+
+// applyDraftLimit gives a server without a GPU the limit on running requests that SGLang has while it drafts. With a
+// GPU, that comes with [resolver.applyGPUDefaults].
+func (r *resolver) applyDraftLimit() {
+	if r.hasExplicitMaxSeqs || r.Engine.Speculative == nil || r.engineName() == "" {
+		return
+	}
+
+	model, _ := r.loader.Model(cmp.Or(r.Latency.ModelName, r.Facts.CommandModel)) // most models have the same limit
+	defaults := overrides.For(overrides.Server{Backend: r.Engine.Backend, Model: model, HasDrafts: true})
+	if defaults.MaxRunning > 0 {
+		r.Engine.MaxNumSeqs = max(1, defaults.MaxRunning/r.Engine.DPSize)
+	}
+	if defaults.DraftsLimitRunning {
+		r.noteDraftLimit(r.Engine.MaxNumSeqs)
+	}
+}
+
+func (r *resolver) noteDraftLimit(requests int) {
+	r.notes.Findings.Add("speculative_batch",
+		"With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise%s.",
+		human.Counted(requests, "request"),
+		advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests").Tail())
 }
 
 // applyModelDefaults gives the model's defaults to the open settings of the scheduler, and notes them. Those that size

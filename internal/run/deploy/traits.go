@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -65,11 +64,6 @@ var (
 	})
 	anyDrafts = serverTrait("speculative decoding", func(d *Deployment) bool { return d.draftMethod() != "" })
 
-	// [draftMethodIn] counts EAGLE-3 as eagle.
-	eagle3Drafts = serverTrait("speculative decoding by eagle3", func(d *Deployment) bool {
-		return d.Engine.Speculative != nil && d.Engine.Speculative.Method == "eagle3"
-	})
-
 	noPrefixCache = serverTrait("engine.enable_prefix_caching=false", func(d *Deployment) bool {
 		return !d.Engine.EnablePrefixCaching
 	})
@@ -100,7 +94,8 @@ var (
 	})
 	oversizedDispatch = serverTrait("more than 1,024 tokens in a GPU's decode batch under DeepEP (engine.max_num_seqs, with their draft tokens)",
 		func(d *Deployment) bool {
-			return d.hasExplicitMaxSeqs && d.dispatchedTokens(d.maxGraphRequests()) > maxDispatchedTokens*d.Layout().TP
+			hasLimit := d.hasExplicitMaxSeqs || d.draftMethod() != "" // drafts bring a limit of their own
+			return hasLimit && d.dispatchedTokens(d.maxGraphRequests()) > maxDispatchedTokens*d.Layout().TP
 		})
 	oversizedDispatchBuffer = serverTrait("the buffer of 32 GiB or more that deepep_low_latency needs for this engine.max_num_batched_tokens",
 		func(d *Deployment) bool {
@@ -211,7 +206,7 @@ func (d *Deployment) draftMethod() string {
 	if d.Engine.Speculative == nil {
 		return ""
 	}
-	return drafting.SimulatedMethod(d.Engine.Speculative.Method)
+	return d.Engine.Speculative.Method
 }
 
 // stateBlockTokens returns the tokens of a block of a model with recurrent states, or 0.

@@ -135,7 +135,7 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 			not:   cases{{}, {withExchange(work.DeepEP), prefills}},
 		},
 		{anyDrafts, cases{{withSpeculation("ngram")}}, cases{{}}},
-		{eagle3Drafts, cases{{withSpeculation("eagle3")}}, cases{{}, {withSpeculation("eagle")}}},
+		{draftMethodIn("eagle3"), cases{{withSpeculation("eagle3")}}, cases{{}, {withSpeculation("eagle")}}},
 		{
 			trait: delayedPrefills,
 			holds: cases{{func(d *Deployment) { d.Engine.SGLang.MinFreeSlotsDelay = new(1) }}},

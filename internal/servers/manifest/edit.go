@@ -237,11 +237,12 @@ func (e *editor) editPool(i int, target Target) {
 // the other changes as manual steps for the line at offset.
 func (e *editor) applicableChanges(t Target, c *servercmd.Command, offset int) (changes []servercmd.Change) {
 	for _, change := range t.Changes {
+		_, newText := change.Narrow(c.Argument(change.Name).Value)
 		switch instead, displaces := c.Displaces(change); {
 		case displaces:
 			e.addManualStep(offset, "%s", instead)
-		case !needsNoQuotes.MatchString(change.Value):
-			e.addManualStep(offset, "set %s to %s", change.Option, change.Value)
+		case !needsNoQuotes.MatchString(newText):
+			e.addManualStep(offset, "set %s to %s", change.Option, script.Show(change.Value))
 		default:
 			changes = append(changes, change)
 		}
@@ -273,7 +274,8 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 		for _, a := range arguments {
 			switch {
 			case inPlace:
-				e.replaceValue(command.Describe(change), a.Value, change.Value, member.offset())
+				part, newText := change.Narrow(a.Value)
+				e.replaceValue(command.Describe(change), part, newText, member.offset())
 			case slices.ContainsFunc(a.Words, lacksPosition):
 				e.recordChange(command.Describe(change), member.offset())
 				e.isFeasible = false

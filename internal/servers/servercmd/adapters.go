@@ -296,9 +296,7 @@ func (c *Command) sglangAdapterRefusal() string {
 	limit := c.Adapters().HostLimit
 	numListed := len(lists.Filter(c.listedAdapters(), func(a listedAdapter) bool { return a.name != "" }))
 
-	// A flag is known to be absent only if no variable and no file may add it.
-	hasAllFlags := c.Argument("").Words == nil && c.flagValues["config"] == ""
-	lacks := func(flag string) bool { return hasAllFlags && c.flagValues[flag] == "" }
+	lacks := func(flag string) bool { return c.showsAllFlags() && c.flagValues[flag] == "" }
 	pinsTooMany := lacks(flags.hostFlag) || (c.hasKnownValue(flags.slotsFlag) && limit > maxPinnedPerSlot*slots)
 
 	switch {

@@ -16,7 +16,7 @@ import (
 
 // Change adds or removes a flag, or gives it another value.
 type Change struct {
-	Name   string // the flag's canonical name, without dashes
+	Name   string // the flag's canonical name, without dashes, as in [Argument]
 	Option string // as it is written, such as --no-enable-prefix-caching; "" removes the flag
 	Value  string // "" for a toggle
 }
@@ -51,11 +51,15 @@ func (c *Command) hasHandOffConnector() bool {
 
 // Describe says what a change does to the command, such as "--tensor-parallel-size 1 → 2".
 func (c *Command) Describe(change Change) string {
-	switch old := c.Value(change.Name); {
+	if part, number := change.Narrow(c.Argument(change.Name).Value); number != change.Value {
+		return fmt.Sprintf("%s in %s %s → %s", draftTokensField, change.Option, part, number)
+	}
+
+	switch old := cmp.Or(c.Value(change.Name), c.Argument(change.Name).Value.String()); {
 	case change.Option == "":
 		return "remove --" + change.Name
 	case old != "" && change.Value != "":
-		return fmt.Sprintf("%s %s → %s", change.Option, old, change.Value)
+		return fmt.Sprintf("%s %s → %s", change.Option, old, script.Show(change.Value))
 	}
 	return "add " + change.Word()
 }
@@ -65,7 +69,7 @@ func (c *Command) Describe(change Change) string {
 func (c *Command) Affected(change Change) (arguments []Argument, inPlace bool) {
 	inPlace = change.Value != ""
 	for _, a := range c.arguments {
-		if name, _, _ := strings.Cut(a.Name, "."); name == change.Name {
+		if name, _, _ := strings.Cut(a.Name, "."); name == change.Name || a.Name == change.Name {
 			arguments = append(arguments, a)
 			inPlace = inPlace && a.Name == change.Name && a.Value.Text() != ""
 		}
@@ -160,6 +164,8 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 	impliedChanges := slices.Concat(
 		c.obsoleteFlagChanges(want, engines), c.decodeCacheChanges(want), c.adapterChanges(want), c.evictionChanges(want))
 	wantedFlags, flagless := c.flagsFor(want, engines)
+	drafterChanges, drafterErr := c.drafterChanges(model, want, wantedFlags)
+	impliedChanges = append(impliedChanges, drafterChanges...)
 	for _, key := range slices.Sorted(maps.Keys(flagless)) {
 		if key != "engine.rules" && settingText(original, key) != settingText(want, key) {
 			rev.Flagless = append(rev.Flagless, key)
@@ -175,13 +181,12 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 			return rev, err
 		}
 		current["engine.rules"] = want["engine.rules"]
-		for _, key := range []string{gpuKey, DraftModelKey} { // no command reads as these keys, but its flags depend on them
-			if value, named := want[key]; named {
-				current[key] = value
-			}
+		if gpu, isNamed := want[gpuKey]; isNamed { // no command reads as this key, but its flags depend on it
+			current[gpuKey] = gpu
 		}
 
-		changes := append(c.differingFlags(current, replicas, want, wantedFlags), impliedChanges...)
+		currentFlags, _ := c.flagsFor(current, replicas)
+		changes := append(c.diffFlags(currentFlags, wantedFlags), impliedChanges...)
 		changes, connectorErr := c.preserveConnectors(changes)
 		changes, modeErr := c.restoreGraphs(changes)
 		changes, compilationErr := c.preserveCompilation(changes)
@@ -190,7 +195,7 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 			changes = c.fixLayoutFlags(originalRules)
 		}
 		if len(changes) == 0 {
-			return rev, cmp.Or(connectorErr, modeErr, compilationErr, graphErr)
+			return rev, cmp.Or(drafterErr, connectorErr, modeErr, compilationErr, graphErr)
 		}
 
 		impliedChanges = nil
@@ -206,26 +211,6 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 		}
 	}
 	return rev, fmt.Errorf("--%s does not give the server the simulated setting", rev.Changes[len(rev.Changes)-1].Name)
-}
-
-// differingFlags returns the changes from the command, which has the settings current and starts the given number of
-// engines, to the wanted settings and their flags. A drafter stays only if the method of speculative decoding does.
-func (c *Command) differingFlags(
-	current map[string]json.RawMessage, engines int, want map[string]json.RawMessage, wantedFlags map[string]Change,
-) []Change {
-	if !c.runsDraftMethod(current, settingText(want, tunable.DraftMethod)) {
-		currentFlags, _ := c.flagsFor(current, engines)
-		c.stateDrafterFlags(currentFlags)
-		return c.diffFlags(currentFlags, wantedFlags)
-	}
-
-	if method, isSet := want[tunable.DraftMethod]; isSet { // eagle3 is read as eagle
-		current[tunable.DraftMethod] = method
-	}
-	currentFlags, _ := c.flagsFor(current, engines)
-	changes := c.diffFlags(currentFlags, wantedFlags)
-	c.keepDraftFields(changes, current, want)
-	return changes
 }
 
 // preserveConnectors drops a change of --kv-transfer-config that would lose the connector between the pools, or
@@ -346,6 +331,7 @@ func (c *Command) HasFlagFor(key string, settings map[string]json.RawMessage) bo
 	return !flagless
 }
 
+// diffFlags returns the changes between two sets of composed flags, except for those of [Command.drafterChanges].
 func (c *Command) diffFlags(current, wanted map[string]Change) (changes []Change) {
 	for name, change := range wanted {
 		if _, unknown := c.gapKey(name, c.flagValues[name]); change != current[name] || unknown {
@@ -357,6 +343,7 @@ func (c *Command) diffFlags(current, wanted map[string]Change) (changes []Change
 			changes = append(changes, Change{Name: name})
 		}
 	}
+	changes = slices.DeleteFunc(changes, func(change Change) bool { return IsDrafterFlag(change.Name) })
 	slices.SortFunc(changes, func(a, b Change) int { return cmp.Compare(a.Name, b.Name) })
 	return changes
 }

@@ -33,6 +33,7 @@ type Command struct {
 	syntax            *engineSyntax
 	programWord       script.Word // the last word before the arguments
 	arguments         []Argument
+	fileArguments     []Argument // those in the file of --config
 	env               map[string][]script.Word
 	exportedVariables map[string]bool // the variables that are not local to the script
 	isPasted          bool            // from text that the user can complete, not from a container
@@ -76,6 +77,7 @@ func (e *Error) Unwrap() error { return e.Err }
 func (c *Command) parse(args []script.Word) error {
 	c.flagValues = map[string]string{}
 	c.arguments = nil
+	c.fileArguments = nil
 	c.unknownNames = nil
 
 	// Collect the environment variables that may change a result.

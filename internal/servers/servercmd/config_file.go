@@ -45,6 +45,7 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 		}
 	}
 
+	c.fileArguments = fromFile.arguments
 	maps.Copy(fromFile.flagValues, c.flagValues)
 	c.flagValues, c.unknownNames = fromFile.flagValues, append(c.unknownNames, fromFile.unknownNames...)
 	return nil

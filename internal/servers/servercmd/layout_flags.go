@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 )
 
 // layoutRule describes flags that work only with some parallel layouts.
@@ -67,8 +65,6 @@ func (c *Command) violatesRule(rule layoutRule) bool {
 	return !rule.isMet && c.Argument(mainFlag).Name != "" && matchesAny(rule.valuePatterns, c.flagValues[mainFlag])
 }
 
-var draftTP = lazyregexp.New(`("draft_tensor_parallel_size"\s*:\s*)([2-9]|\d\d+)\b`)
-
 // fixLayoutFlags returns the changes that fit the flags to the command's layout. Flags that violate a rule are removed
 // if the original layout met that rule, or if the engine would refuse to start.
 func (c *Command) fixLayoutFlags(originalRules []layoutRule) (changes []Change) {
@@ -82,10 +78,9 @@ func (c *Command) fixLayoutFlags(originalRules []layoutRule) (changes []Change) 
 	}
 
 	// A draft model has TP 1 or the TP of its target (SpeculativeConfig).
-	const specFlag = "speculative-config"
-	current := c.Argument(specFlag).Value.Text()
-	if wanted := draftTP.ReplaceAllString(current, "${1}"+strconv.Itoa(c.flagCount("tensor-parallel-size"))); wanted != current {
-		changes = append(changes, Change{specFlag, "--" + specFlag, wanted})
+	tp, draftTP := c.flagCount("tensor-parallel-size"), c.flagCount(specConfigPrefix+draftTPField)
+	if draftTP != 1 && draftTP != tp {
+		changes = append(changes, c.specFieldChanges(map[string]string{draftTPField: strconv.Itoa(tp)})...)
 	}
 	return changes
 }

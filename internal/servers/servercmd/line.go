@@ -60,7 +60,7 @@ type lineArgument struct {
 // Line returns the user's command with the changes that the server's settings need, or else a new command. If no
 // command can be written for the engine, [Line.Starts] is false and Missing says so.
 func (v *Variables) Line(server Server) *Line {
-	builder := composeCommand(server.Engine, server.Settings)
+	builder := composeCommand(server.Engine, server.withOwnDraftModel())
 	line := &Line{variables: v, syntax: builder.syntax, Role: server.Role}
 	command := &Command{syntax: builder.syntax, isPasted: true}
 	flagless := slices.Sorted(maps.Keys(builder.remaining))
@@ -79,7 +79,7 @@ func (v *Variables) Line(server Server) *Line {
 			line.addMissing("The server will refuse its command: %s.", usererr.Of(err).Statement())
 		}
 		if server.Own != nil {
-			command.arguments = append(command.arguments, line.portableArguments(server.Own)...)
+			command.arguments = append(command.arguments, line.portableArguments(server)...)
 		}
 	}
 
@@ -101,6 +101,7 @@ func (v *Variables) Line(server Server) *Line {
 		line.supplyNeeds(server.Needs, cmp.Or(server.Own, command))
 		line.requireAPIKey(server.ClientKey)
 		line.findClaims(command)
+		line.noteDrafter(server)
 	}
 
 	if slices.ContainsFunc(line.arguments, func(a lineArgument) bool {
@@ -141,7 +142,8 @@ func (l *Line) reviseUserCommand(s Server) (*Command, []string) {
 
 // portableArguments returns the arguments of another engine's command that mean the same in both engines. It lists the
 // flags that are lost in l.Missing.
-func (l *Line) portableArguments(other *Command) (portable []Argument) {
+func (l *Line) portableArguments(server Server) (portable []Argument) {
+	other := server.Own
 	var dropped []string
 	for _, a := range other.arguments {
 		switch {
@@ -157,11 +159,13 @@ func (l *Line) portableArguments(other *Command) (portable []Argument) {
 			a.Name != other.syntax.modelFlag &&
 			a.Name != "revision" &&
 			a.Name != enableLoRAFlag &&
+			!IsDrafterFlag(a.Name) &&
 			Key(other.syntax.name, a.Name) == "":
 			dropped = append(dropped, "--"+a.Name)
 		}
 	}
 
+	dropped = append(dropped, server.unportedDrafterFlags()...)
 	if dropped != nil {
 		l.addMissing("Your command is for %s: add what %s has for %s.",
 			other.syntax.name, l.syntax.name, strings.Join(dropped, ", "))

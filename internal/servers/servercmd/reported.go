@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/quantity"
+	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -66,7 +67,23 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 			words = append(words, "--no-"+name)
 		}
 	}
-	return c, reportedKeys, c.parse(plainWords(words...))
+	err = c.parse(plainWords(words...))
+	if err == nil && c.reportsDraftLimit() {
+		c = c.Without(func(flag, _ string) bool { return flag == maxRunningFlag })
+	}
+	return c, reportedKeys, err
+}
+
+// reportsDraftLimit reports whether the limit on running requests in a report of SGLang is its default for drafts. The
+// server reports its settings after it has filled that in.
+func (c *Command) reportsDraftLimit() bool {
+	model, err := arch.Find(c.repository())
+	if err != nil || c.syntax != sglang || c.DraftMethod(model) == "" {
+		return false
+	}
+
+	defaults := sglangDraftDefaults(model)
+	return defaults.DraftsLimitRunning && c.flagCount(maxRunningFlag) == defaults.MaxRunning
 }
 
 // IsSpeculativeFlag reports whether a flag describes speculative decoding. SGLang takes these only together.

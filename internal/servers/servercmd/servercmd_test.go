@@ -479,7 +479,7 @@ var speculationCases = []translationCase{
 	{
 		name:    "the method from the drafter's name",
 		command: serveDense + `--speculative-config "{\"model\": \"a/EAGLE3-b\", \"num_speculative_tokens\": 3}"`,
-		want:    "method=eagle num_speculative_tokens=3",
+		want:    "method=eagle3 num_speculative_tokens=3",
 	},
 	{
 		name:    "dotted keys",
@@ -499,12 +499,12 @@ var speculationCases = []translationCase{
 	{
 		name:    "SGLang's EAGLE without a drafter is MTP",
 		command: "sglang serve M --speculative-algo EAGLE --speculative-num-steps 2 --speculative-eagle-topk 1 --speculative-num-draft-tokens 3",
-		want:    "max_num_seqs=48 method=mtp num_speculative_tokens=2",
+		want:    "method=mtp num_speculative_tokens=2",
 	},
 	{
 		name:    "a tree of drafts",
 		command: "sglang serve M --speculative-algorithm EAGLE3 --speculative-draft-model-path D --speculative-eagle-topk 4 --max-running-requests 8",
-		want:    "max_num_seqs=8 method=eagle num_speculative_tokens=3 !--speculative-eagle-topk",
+		want:    "max_num_seqs=8 method=eagle3 num_speculative_tokens=3 !--speculative-eagle-topk",
 	},
 }
 

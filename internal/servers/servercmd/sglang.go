@@ -260,7 +260,6 @@ func combineSGLang(t *translator) error {
 	replicateExperts(t, gpus)
 	translateAllToAllSGLang(t, gpus, ranks)
 	translateOffloadSGLang(t, float64(gpus*stages))
-	translateDraftsSGLang(t)
 	translateVariablesSGLang(t)
 	translateDecodeCache(t)
 	adjustSchedulerSGLang(t, ranks, stages)
@@ -276,7 +275,10 @@ func combineSGLang(t *translator) error {
 	return nil
 }
 
-const redundantFlag = "ep-num-redundant-experts"
+const (
+	redundantFlag  = "ep-num-redundant-experts"
+	maxRunningFlag = "max-running-requests"
+)
 
 // replicateExperts gives redundant experts the placement of SGLang's load balancer. Without expert parallelism
 // they are unmodelled.
@@ -320,8 +322,8 @@ func translateAllToAllSGLang(t *translator, gpus, ranks int) {
 }
 
 func adjustSchedulerSGLang(t *translator, ranks, stages int) {
-	if maxRunning := int(t.peekNumber("max-running-requests", 0)); maxRunning > 0 {
-		t.setKey("max-running-requests", "engine.max_num_seqs", max(1, maxRunning/ranks))
+	if maxRunning := int(t.peekNumber(maxRunningFlag, 0)); maxRunning > 0 {
+		t.setKey(maxRunningFlag, "engine.max_num_seqs", max(1, maxRunning/ranks))
 	}
 
 	// The budget of a prefill batch grows to hold one rank's chunk.

@@ -90,6 +90,7 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	t.translateLimits(c)
 	t.translateEviction(c)
 	t.takeNgramFlags(c)
+	t.translateDrafter(c)
 	if err := cmp.Or(t.translateAdapters(c), c.syntax.combine(t)); err != nil {
 		return nil, err
 	}

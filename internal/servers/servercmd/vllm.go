@@ -294,7 +294,6 @@ func combineVLLM(t *translator) error {
 
 	translateAllToAllVLLM(t, ranks)
 	translateOffloadVLLM(t, float64(ranks))
-	translateDraftsVLLM(t)
 	return nil
 }
 
