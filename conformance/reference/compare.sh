@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # compare.sh FOLDER [SEED]: lets AISimulate and the schedulers of vLLM and SGLang decide random
 # workloads, and names the cases that Reprise decides differently. It also checks the flags of
-# --server-command against both servers' argument parsers, and the readers of logs and metrics against
-# both engines' loggers. Packages and cases stay in FOLDER.
+# --server-command and the drafters of launch scripts against both servers' argument parsers, and
+# the readers of logs and metrics against both engines' loggers. Packages and cases stay in FOLDER.
 #
 #   VERSIONS  newest (default): vLLM and SGLang as the package index has them today, 1,000 cases of each kind
 #             and all recorded scenarios of testdata/loggers
@@ -94,6 +94,7 @@ readers() {
 
 rm -rf "$cases" "$folder/loggers" "$folder/engines"
 mkdir "$cases" "$folder/engines"
+${GO:-go} build -o "$folder/reprise" ../../cmd/reprise # it writes the launch scripts for drafters.py
 status=0
 for part in ${ONLY:-aisimulate vllm sglang}; do
 	case $part in
@@ -107,6 +108,10 @@ for part in ${ONLY:-aisimulate vllm sglang}; do
 	esac
 done
 
+if [ -e "$cases/wrong-drafters" ]; then
+	echo "reference: launch scripts start other drafters than were simulated; see above" >&2
+	status=1
+fi
 if decisions >"$folder/differences.txt" 2>&1; then
 	echo "reference: no case differs"
 else

@@ -82,21 +82,27 @@ def describe(parser: argparse.ArgumentParser, action: argparse.Action) -> dict[s
     return {"options": own, "nargs": str(action.nargs), "default": action.default, "read": read}
 
 
-def launched(engine: str) -> Iterator[list[str]]:
-    """The arguments of each of an engine's lines, as a shell passes them."""
-    for script in SCRIPTS:
-        text = script.read_text()
-        variables = {"HOST": "127.0.0.1", "PORT": "8000", "MODEL": "m"} | dict.fromkeys(re.findall(r"\$\{(\w+):\?", text), "secret")
-        for arguments in re.findall(rf"^{engine} serve (.*?)(?: &)?$", text, re.MULTILINE):
-            command = f"host() {{ echo node$1; }}; port() {{ echo 8100; }}; printf '%s\\0' {arguments}"
-            yield subprocess.check_output(["/bin/sh", "-c", command], env=variables, text=True).split("\0")[:-1]
+def launched_by(script: Path, engine: str, values: dict[str, str]) -> Iterator[list[str]]:
+    """The arguments of each of an engine's lines, as a shell passes them. `values` has those of some variables."""
+    text = script.read_text()
+    variables = {"HOST": "127.0.0.1", "PORT": "8000", "MODEL": "m"} | dict.fromkeys(re.findall(r"\$\{(\w+):\?", text), "secret")
+    for arguments in re.findall(rf"^{engine} serve (.*?)(?: &)?$", text, re.MULTILINE):
+        command = f"host() {{ echo node$1; }}; port() {{ echo 8100; }}; printf '%s\\0' {arguments}"
+        yield subprocess.check_output(["/bin/sh", "-c", command], env=variables | values, text=True).split("\0")[:-1]
+
+
+def strict_parser(engine: str) -> argparse.ArgumentParser:
+    """The engine's parser, which raises ValueError in place of exiting."""
+    parser = {"vllm": vllm_parser, "sglang": sglang_parser}[engine]()
+    vars(parser)["error"] = refuse
+    return parser
 
 
 def main(engine: str, file: str) -> None:
-    parser = {"vllm": vllm_parser, "sglang": sglang_parser}[engine]()
-    vars(parser)["error"] = refuse
-    for arguments in launched(engine):
-        parser.parse_args(arguments)
+    parser = strict_parser(engine)
+    for script in SCRIPTS:
+        for arguments in launched_by(script, engine, {}):
+            parser.parse_args(arguments)
     flags = [describe(parser, action) for action in parser._actions if action.option_strings and action.dest not in ("help", "config")]
     release = import_module("vllm").__version__ if engine == "vllm" else version(engine)
     Path(file).write_text(json.dumps({"version": release, "flags": flags}, default=str))
