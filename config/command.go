@@ -164,7 +164,7 @@ func (s serverKeySync) applyCommand(sources *Sources) error {
 	if err != nil {
 		return err
 	}
-	return s.newFleetReader(sources, commandFlag, fleet).applyKeys()
+	return s.newFleetReader(sources, commandFlag, fleet).applyScript()
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -56,7 +56,7 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 					"The script starts Dynamo's Planner, but this run has a fixed number of servers%s.",
 					describeScalingAdvice.Tail())
 			}
-			return prefixWithFlag(deploymentFlag, r.applyKeys())
+			return prefixWithFlag(deploymentFlag, r.applyScript())
 		case filepath.Ext(files[0].Name) == ".sh":
 			return prefixWithFlag(deploymentFlag, fmt.Errorf("%s: %w", files[0].Name, scriptErr))
 		}
@@ -73,11 +73,14 @@ func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Dep
 	reader := s.newFleetReader(sources, deploymentFlag, &deployment.Fleet)
 	reader.locationOf = deployment.Where
 
-	// A latency model that the user chose may need neither a GPU nor a model name.
-	if !reader.finalConfig.isSet("latency.model") {
-		if err := reader.requireWholeGPUs(deployment); err != nil {
+	for i, site := range deployment.Sites {
+		if err := reader.requireWholeGPU(deployment.Pools[i], site.Fraction); err != nil {
 			return err
 		}
+	}
+
+	// A latency model that the user chose may need neither a GPU nor a model name.
+	if !reader.finalConfig.isSet("latency.model") {
 		reader.requireHardware(deployment)
 	}
 
@@ -106,23 +109,29 @@ func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Dep
 	return nil
 }
 
-// requireWholeGPUs rejects servers that get a fraction of a GPU,
-// unless the user's own GPU file describes that fraction.
-func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
+// requireWholeGPU rejects a pool whose servers get a fraction of a GPU for some cause, unless the user's own GPU file or
+// latency model describes that fraction.
+func (r *fleetReader) requireWholeGPU(serverPool servercmd.Pool, cause string) error {
 	gpu := r.finalConfig.Latency.GPU
 	_, notInCatalogue := gpus.Find(gpu)
 	isCustomGPU := gpu != "" && notInCatalogue != nil
-	for i, site := range d.Sites {
-		if site.Fraction != "" && !isCustomGPU {
-			err := usererr.New("a server gets only a part of a GPU (%s), but only whole GPUs are modelled",
-				site.Fraction).
-				Remedy("Give the server whole GPUs.").
-				Advise("",
-					"Or add --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part.")
-			return r.errorAt(d.Pools[i].Command().Start(), err)
-		}
+	if cause == "" || isCustomGPU || r.finalConfig.isSet("latency.model") {
+		return nil
 	}
-	return nil
+
+	err := usererr.New("a server gets only a part of a GPU (%s), but only whole GPUs are modelled", cause).
+		Remedy("Give the server whole GPUs.").
+		Advise("", "Or add --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part.")
+	return r.errorAt(serverPool.Command().Start(), err)
+}
+
+// applyScript is [fleetReader.applyKeys] for the fleet of a script or a pasted text.
+func (r *fleetReader) applyScript() error {
+	cause := textIf(r.fleet.SharesDevices, fleetcmd.SharedDevice)
+	if err := r.requireWholeGPU(r.fleet.Pools[0], cause); err != nil {
+		return err
+	}
+	return r.applyKeys()
 }
 
 // noteUnread adds notes on the parts of the deployment that the run does not model.

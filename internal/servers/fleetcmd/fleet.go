@@ -14,6 +14,8 @@ type Fleet struct {
 	Router *Router // nil if there is none
 	// RouterReplicas counts the running copies of the router. [Fleet.MarshalJSON] does not store it.
 	RouterReplicas int
+	// SharesDevices is [Script.SharesDevices] for a pasted text. It is not stored either.
+	SharesDevices bool
 }
 
 // ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
@@ -25,7 +27,8 @@ func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, er
 		return nil, err
 	}
 
-	f := &Fleet{Pools: pools, RouterReplicas: parsed.RunningRouters()}
+	parsed.Pools = pools
+	f := &Fleet{Pools: pools, RouterReplicas: parsed.RunningRouters(), SharesDevices: parsed.SharesDevices()}
 	for _, r := range parsed.Routers {
 		if f.Router != nil && !f.Router.Equal(r) {
 			return nil, usererr.New("the command starts two routers with different settings").
@@ -116,7 +119,7 @@ type Script struct {
 	Pools   []servercmd.Pool
 	Routers []*Router
 
-	routerCalls []script.Call
+	routerCalls, otherCalls []script.Call
 }
 
 // RunningRouters counts the routers that the script runs at the same time.
@@ -143,6 +146,8 @@ func (s *Script) addRouter(call script.Call) bool {
 	if r != nil {
 		s.Routers = append(s.Routers, r)
 		s.routerCalls = append(s.routerCalls, call)
+	} else {
+		s.otherCalls = append(s.otherCalls, call)
 	}
 	return r != nil
 }

@@ -128,6 +128,10 @@ func (o *manifestObject) isAutoscalerOf(target *manifestObject) bool {
 
 // builtInAutoscaler returns the autoscaler that a custom resource has in its own fields, or nil.
 func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
+	if pool := m.llmPool(); pool != nil {
+		return llmAutoscaler(pool.get("scaling"))
+	}
+
 	annotation := func(name string) yamlNode { return m.getNearest("metadata", "annotations", knativePrefix+name) }
 	minReplicas := cmp.Or(m.getNearest("minReplicas"), annotation("min-scale"), annotation("minScale"))
 	maxReplicas := cmp.Or(m.getNearest("maxReplicas"), annotation("max-scale"), annotation("maxScale"))
@@ -154,6 +158,19 @@ func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
 		NotModelled: reason,
 		minReplicas: minReplicas.asCount(),
 		maxReplicas: maxReplicas.asCount(),
+	}
+}
+
+// llmAutoscaler returns the autoscaler in the field "scaling" of a pool of an LLMInferenceService, or nil.
+func llmAutoscaler(scaling yamlNode) *Autoscaler {
+	if !scaling.exists() {
+		return nil
+	}
+	return &Autoscaler{
+		At:          locationOf(scaling),
+		NotModelled: ErrKServeAutoscaler,
+		minReplicas: scaling.get("minReplicas").asCount(),
+		maxReplicas: scaling.get("maxReplicas").asCount(),
 	}
 }
 

@@ -50,7 +50,7 @@ func readContainers(set *objectSet) (containers []*container, err error) {
 			containers = append(containers, c)
 		}
 	}
-	return containers, nil
+	return withoutKServeDuplicates(containers), nil
 }
 
 // findMappings returns the mappings that pass a test. It skips charts, Secrets, ConfigMaps, and objects whose owner is
@@ -72,7 +72,7 @@ func (s *objectSet) findMappings(passes func(*nestedMapping) bool) (matches []*n
 func mayStartServer(mapping *nestedMapping) bool {
 	has := func(key string) bool { return mapping.get(key).exists() }
 	mentions := func(key string) bool { return mapping.get(key).containsMatch(servercmd.Mention) }
-	if isFrontend(mapping) {
+	if isFrontend(mapping) || mapping.takesPresetCommand() {
 		return true
 	}
 	if !slices.ContainsFunc(commandKeys, has) {
@@ -92,6 +92,13 @@ func newContainer(mapping *nestedMapping) *container {
 
 func readContainer(mapping *nestedMapping) *container {
 	c := newContainer(mapping)
+	if c.takesPresetCommand() {
+		c.err = c.object.checkPresets()
+	}
+	if c.err != nil {
+		return c
+	}
+
 	words, err := c.commandWords()
 	var parsed *fleetcmd.Script
 	if err == nil {
@@ -134,6 +141,10 @@ func readContainer(mapping *nestedMapping) *container {
 
 // commandWords joins the values of [commandKeys] into one command, and expands their variables.
 func (c *container) commandWords() (words []script.Word, err error) {
+	if c.takesPresetCommand() {
+		return c.presetCommand()
+	}
+
 	env := c.env
 	expand := env.expandKubernetes
 	if env.isCompose {
@@ -143,9 +154,9 @@ func (c *container) commandWords() (words []script.Word, err error) {
 	for _, key := range commandKeys {
 		n := c.get(key)
 		if n.isScalar() {
-			split, closed := script.Split(expand(n.word()))
-			if !closed {
-				return nil, &script.SyntaxError{At: newSpan(n.offset(), n.offset()+1)}
+			split, err := splitWords(expand(n.word()), n)
+			if err != nil {
+				return nil, err
 			}
 			words = append(words, split...)
 		}
@@ -167,6 +178,23 @@ func (c *container) commandWords() (words []script.Word, err error) {
 		}
 	}
 	return words, nil
+}
+
+// splitWords divides a text by its quotes and white space. An error points to the node.
+func splitWords(text script.Word, n yamlNode) ([]script.Word, error) {
+	words, closed := script.Split(text)
+	if !closed {
+		return nil, &script.SyntaxError{At: newSpan(n.offset(), n.offset()+1)}
+	}
+	return words, nil
+}
+
+// impliedWords returns words of the container's command that the files do not hold.
+func (c *container) impliedWords(texts ...string) (words []script.Word) {
+	for _, text := range texts {
+		words = append(words, script.Plain(text).Through(locationOf(c.yamlNode)))
+	}
+	return words
 }
 
 // locationOf returns a word that only marks the position of a node.
@@ -192,12 +220,6 @@ var (
 
 // entryPoint returns the words that the image puts before the container's arguments, or nil.
 func (c *container) entryPoint(words []script.Word) []script.Word {
-	program := func(names ...string) (entry []script.Word) {
-		for _, name := range names {
-			entry = append(entry, script.Plain(name).Through(locationOf(c.yamlNode)))
-		}
-		return entry
-	}
 	hasFlag := func(flag *lazyregexp.Regexp) bool {
 		return slices.ContainsFunc(words, func(w script.Word) bool { return flag.MatchString(w.Text()) })
 	}
@@ -208,16 +230,16 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	overridesEntryPoint := c.get("entrypoint").exists() || (!c.object.isCompose && c.get("command").exists())
 	switch {
 	case isFrontend(c.nestedMapping):
-		return program("dynamo.frontend")
+		return c.impliedWords("dynamo.frontend")
 	case overridesEntryPoint, len(words) == 0, script.InlineScriptIndex(words) >= 0:
 		return nil
 	case hasFlag(routingFlag):
-		return program("vllm_router.app")
+		return c.impliedWords("vllm_router.app")
 	}
 
 	for _, r := range routerImages {
 		if r.image.MatchString(c.image) {
-			return program(r.program)
+			return c.impliedWords(r.program)
 		}
 	}
 
@@ -227,7 +249,7 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 		(len(words) > 1 || strings.Contains(words[0].Text(), "/"))
 	namesModel := (isFlag(0) && hasFlag(modelFlag)) || (hasPositionalModel && isVLLMImage)
 	if namesModel && (isVLLMImage || hasFlag(tpSizeFlag)) {
-		return program("vllm", "serve")
+		return c.impliedWords("vllm", "serve")
 	}
 	return nil
 }
@@ -242,7 +264,7 @@ func (c *container) locateError(err error) error {
 
 	// Point to the error's own position if it has one, and otherwise to the container.
 	var errSpan script.Span
-	isServerError := false
+	isServerError := c.takesPresetCommand()
 	if e, ok := errors.AsType[*servercmd.Error](err); ok {
 		errSpan = e.Word.Used()
 		isServerError = true

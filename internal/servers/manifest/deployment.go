@@ -315,6 +315,12 @@ func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Poo
 			serverNoun, servercmd.NameVariables(defaults))
 	}
 
+	notes = append(notes, w.leader().parallelismNotes(serverNoun)...)
+	if unread := w.leader().object.unreadLLMFields(); unread != nil {
+		note("These parts of the LLMInferenceService are not read, so the run lacks what they add: %s.",
+			strings.Join(unread, ", "))
+	}
+
 	usedGPUs := w.command().GPUs()
 	requestedGPUs := site.GPUsPerPod * site.Pods
 	switch alone := w.serversPerReplica == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {

@@ -52,7 +52,7 @@ var ErrNotEditable = errors.New(
 
 // Edit changes the counts, GPUs, flags and scaling of the pools to their targets, and nothing else. The text begins with
 // comments that list the manual steps: those that Edit finds, and then byHand.
-// With [ErrNotEditable], the result has no text.
+// With an error, the result has no text.
 func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 	var firstAttempt *Edit
 	// The first attempt replaces each value where it is defined, which may be in an anchor or a variable. If something
@@ -70,6 +70,11 @@ func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 		e.addQuotaSteps()
 
 		edit := &Edit{Changes: e.describeChanges(), ByHand: append(e.describeManualSteps(""), byHand...)}
+		if e.lackedFlags != nil {
+			return edit, fmt.Errorf("the LLMInferenceService lacks %s, and Reprise adds no flag to its %s",
+				strings.Join(e.lackedFlags, ", "), additionalArgsVariable)
+		}
+
 		firstAttempt = cmp.Or(firstAttempt, edit)
 		if text, ok := d.source.applySplices(e.splices); ok && e.isFeasible && e.readsBack(text) {
 			edit.Lines = differingLines(d.source.text, text)
@@ -90,7 +95,8 @@ type editor struct {
 	changes      []changeNote
 	manualSteps  []manualStep
 	isFeasible   bool
-	totalGPUs    int // the GPUs of the targets
+	lackedFlags  []string // those that a command of KServe's preset would need
+	totalGPUs    int      // the GPUs of the targets
 
 	// readsBack compares the edited text with these.
 	expectedCommands map[*servercmd.Command]*servercmd.Command
@@ -199,6 +205,10 @@ func (e *editor) editPool(i int, target Target) {
 	after := cmp.Or(e.expectedCommands[pool.Command()], pool.Command())
 	e.expectedPools = append(e.expectedPools, poolSize{servers, e.setGPUCount(pool, site, target.Simulated, after.GPUs())})
 	e.totalGPUs += target.Servers * after.GPUs()
+	if size := after.Value(tensorSizeFlag); leader.takesSizeFromField() && size != "1" && target.Changes != nil {
+		e.addManualStep(leader.offset(), "with KServe before 0.20, also put --%s %s into %s",
+			tensorSizeFlag, size, additionalArgsVariable)
+	}
 	if target.Changes != nil {
 		e.addResourceSteps(site, target, pool.Command(), after)
 	}
@@ -291,6 +301,9 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 
 	neighbour, behind := insertionPoint(command, member.pool.Commands, removed)
 	for _, change := range added {
+		if member.takesPresetCommand() {
+			e.lackedFlags = lists.AppendMissing(e.lackedFlags, change.Option)
+		}
 		if lacksPosition(neighbour) {
 			e.recordChange(command.Describe(change), member.offset())
 			e.isFeasible = false

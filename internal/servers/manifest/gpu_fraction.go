@@ -1,11 +1,11 @@
 package manifest
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
@@ -52,7 +52,7 @@ func (c *container) gpuFractionCause(allContainers []*container) string {
 	}
 
 	if c.sharesDevices(allContainers) {
-		return "one device for several servers"
+		return fleetcmd.SharedDevice
 	}
 	return ""
 }
@@ -74,45 +74,27 @@ func (c *container) deviceIDs(command *servercmd.Command) (ids []string) {
 			ids = append(ids, c.env.expand(id).Text())
 		}
 	}
-
-	variables := command.Variables()
-	list := cmp.Or(strings.Join(ids, ","), variables["NVIDIA_VISIBLE_DEVICES"].Text())
-	if !deviceList.MatchString(list) {
-		list = cmp.Or(
-			variables["CUDA_VISIBLE_DEVICES"].Text(),
-			variables["HIP_VISIBLE_DEVICES"].Text(),
-			variables["ROCR_VISIBLE_DEVICES"].Text(),
-		)
-	}
-	if !deviceList.MatchString(list) {
-		return nil
-	}
-	return strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+	return fleetcmd.DeviceIDs(strings.Join(ids, ","), command.Variables())
 }
 
-// sharesDevices reports whether several servers need more GPUs than they have together: in a pod, or on
-// the devices that the services of a compose file name.
+// sharesDevices reports whether several servers need more GPUs than they have together: in a pod, or on the devices that
+// a script or the services of a compose file name.
 func (c *container) sharesDevices(allContainers []*container) bool {
+	if c.Script.SharesDevices() {
+		return true
+	}
 	if !c.object.isCompose {
 		servers, neededGPUs := c.gpuDemand()
 		counts := c.gpuCounts()
 		return servers > 1 && counts != nil && counts[0].value > 0 && counts[0].value < neededGPUs
 	}
 
-	// Add up the demand and the devices of all services that have a device in common with this one.
-	deviceIDs := c.deviceIDs(c.Pools[0].Command())
-	var servers, neededGPUs int
-	var availableIDs []string
+	var uses []fleetcmd.DeviceUse
 	for _, other := range allContainers {
 		// Services with profiles, or in other files, may be alternatives.
 		runTogether := other == c ||
 			(other.object.doc == c.object.doc && !other.get("profiles").exists() && !c.get("profiles").exists())
-		if len(other.Pools) != 1 || !runTogether {
-			continue
-		}
-		ids := other.deviceIDs(other.Pools[0].Command())
-		if len(other.Pools[0].Commands) > 1 ||
-			!slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(deviceIDs, id) }) {
+		if len(other.Pools) != 1 || len(other.Pools[0].Commands) > 1 || !runTogether {
 			continue
 		}
 
@@ -120,14 +102,14 @@ func (c *container) sharesDevices(allContainers []*container) bool {
 		if counts, _ := other.replicaCounts(); counts != nil {
 			replicas = max(counts[0].value, 0)
 		}
-		n, gpus := other.gpuDemand()
-		servers += replicas * n
-		neededGPUs += replicas * gpus
-		availableIDs = append(availableIDs, ids...)
+		servers, gpus := other.gpuDemand()
+		uses = append(uses, fleetcmd.DeviceUse{
+			IDs:     other.deviceIDs(other.Pools[0].Command()),
+			Servers: replicas * servers,
+			GPUs:    replicas * gpus,
+		})
 	}
-
-	slices.Sort(availableIDs)
-	return servers > 1 && len(slices.Compact(availableIDs)) < neededGPUs
+	return fleetcmd.Overbooks(c.deviceIDs(c.Pools[0].Command()), uses)
 }
 
 // gpuDemand returns the servers that one container starts, and their GPUs on its node.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
@@ -74,15 +75,13 @@ func (c *container) findDevicePin() (pin script.Span, ok bool) {
 		for _, name := range []string{
 			"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
 		} {
-			if w := variables[name]; deviceList.MatchString(w.Text()) {
+			if w := variables[name]; fleetcmd.DeviceList.MatchString(w.Text()) {
 				return w.Used(), true
 			}
 		}
 	}
 	return pin, false
 }
-
-var deviceList = lazyregexp.New(`^(\d|GPU-|MIG-)`)
 
 // gpuSelection is what a pod's node selector says about its GPU.
 type gpuSelection struct {

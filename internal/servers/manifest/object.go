@@ -19,7 +19,7 @@ type manifestObject struct {
 	isCompose      bool
 	composeConfigs yamlNode // the top-level "configs" of its compose file
 	allObjects     *objectSet
-	dependencies   []*manifestObject // the ConfigMaps and autoscalers that were read for it
+	dependencies   []*manifestObject // the ConfigMaps, presets and autoscalers that were read for it
 }
 
 type objectID struct{ kind, namespace, name string }
@@ -91,6 +91,10 @@ func (s *objectSet) addDocument(root yamlNode) error {
 }
 
 func (s *objectSet) insert(o *manifestObject) {
+	if o.kind == llmServiceKind {
+		o.addPresetFields()
+	}
+
 	o.allObjects = s
 	s.objects = append(s.objects, o)
 	s.objectsByName[o.name] = append(s.objectsByName[o.name], o)

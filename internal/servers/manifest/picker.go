@@ -34,6 +34,8 @@ type Picker struct {
 	ScalesByDefaultThresholds bool
 	// LacksFilter reports that a pool has no saturation filter, because the picker's image adds none.
 	LacksFilter bool
+	// IsKServeDefault reports that KServe chooses the configuration, for which the router's defaults stand.
+	IsKServeDefault bool
 	// SkipsPrefill completes "The picker sends no request to the prefill pool, because", or is "".
 	SkipsPrefill string
 
@@ -95,6 +97,9 @@ func (d *Deployment) findPicker(s *service) {
 		d.Picker = d.defaultPicker(brokenAt, errPickerSyntax, s.addsNoFilter())
 	case routesByPicker && s.takesConfigFile():
 		d.Picker = d.defaultPicker(s.pickerLocation(), errNoPickerFile, s.addsNoFilter())
+	case routesByPicker && s.scheduler != nil:
+		d.Picker = d.defaultPicker(s.pickerLocation(), s.scheduler.whyConfigIsMissing(), s.addsNoFilter())
+		d.Picker.IsKServeDefault = d.Picker.NotRead == nil
 	case routesByPicker && s.addsNoFilter():
 		d.Picker = d.defaultPicker(s.pickerLocation(), nil, true)
 	}
@@ -121,8 +126,11 @@ func (s *service) brokenConfigLocation() string {
 	return source.fileLine(kindAt[0])
 }
 
-// pickerLocation returns the file and line of the picker, or else of its pool.
+// pickerLocation returns the file and line of KServe's scheduler, of the picker, or else of its pool.
 func (s *service) pickerLocation() string {
+	if s.scheduler != nil {
+		return s.scheduler.declaredAt.doc.fileLine(s.scheduler.declaredAt.offset())
+	}
 	if s.pickers.best == nil {
 		pool := s.pools.best[0]
 		return pool.doc.fileLine(pool.offset())

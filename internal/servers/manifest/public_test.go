@@ -47,7 +47,36 @@ func publicFiles(t *testing.T) (files []*publicFile) {
 		last := files[len(files)-1]
 		last.facts = append(last.facts, facts)
 	}
+
+	for _, f := range files {
+		if facts, isRestated := kserveFacts[f.Name]; isRestated {
+			f.facts = facts
+		}
+	}
 	return files
+}
+
+// kserveFacts replaces the rows of KServe's samples, which facts.csv lists as having no command.
+var kserveFacts = map[string][]map[string]string{
+	"kserve/llm-inference-service-dp-ep-deepseek-r1-gpu-deepep-ht.yaml": {{"outcome": "worker"}},
+	"kserve/llm-inference-service-kv-cache-offloading.yaml":             {kservePool("", "1", "1")},
+	"kserve/llm-inference-service-latency-predictor.yaml":               {kservePool("", "3", "1")},
+	"kserve/llm-inference-service-managed-dra-minimal.yaml":             {kservePool("", "1", "")},
+	"kserve/llm-inference-service-qwen2-7b-amd-no-scheduler.yaml":       {kservePool("", "2", "1")},
+	"kserve/llm-inference-service-qwen2-7b-gpu-kv-cache-routing.yaml":   {kservePool("", "2", "1")},
+	"kserve/llm-inference-service-pd-qwen2-7b-gpu.yaml": {
+		kservePool(servercmd.Prefill, "2", "1"),
+		kservePool(servercmd.Decode, "1", "1"),
+	},
+}
+
+// kservePool returns the facts of a pool that has the command of KServe's preset, without parallelism.
+func kservePool(role, replicas, gpusPerPod string) map[string]string {
+	return map[string]string{
+		"outcome": "preset", "engine": "vllm", "role": role, "model": kserveModelFolder,
+		"tensor_parallel": "1", "pipeline_parallel": "1", "data_parallel": "1",
+		"replicas": replicas, "gpus_per_pod": gpusPerPod,
+	}
 }
 
 // factsOf describes a pool in the columns of facts.csv.
@@ -77,7 +106,10 @@ func factsOf(p *servercmd.Pool, s *Site) map[string]string {
 }
 
 func TestPublicFilesGiveTheirFactsOrAreRefused(t *testing.T) {
-	advice := map[string]string{"no_command": "kubectl get", "values": "helm template", "template": "helm template", "not_yaml": "not valid YAML"}
+	advice := map[string]string{
+		"no_command": "kubectl get", "worker": "kubectl get",
+		"values": "helm template", "template": "helm template", "not_yaml": "not valid YAML",
+	}
 	for _, f := range publicFiles(t) {
 		d, err := Read([]File{f.File}, "")
 

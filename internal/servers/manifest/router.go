@@ -19,10 +19,15 @@ type routerProcess struct {
 	router *fleetcmd.Router
 }
 
-// findRouter sets the router of the service's servers: a router in the files, or else that of their InferencePool.
+// findRouter sets the router of the service's servers: a router in the files, or else the picker of their LLMInferenceService
+// or their InferencePool.
 func (d *Deployment) findRouter(s *service) error {
 	processes := s.routerCandidates(d.containers)
-	if processes == nil && s.pools.best != nil {
+	switch {
+	case processes != nil:
+	case s.scheduler != nil:
+		d.Router = fleetcmd.EndpointPicker(locationOf(s.scheduler.declaredAt))
+	case s.pools.best != nil:
 		d.Router = fleetcmd.EndpointPicker(locationOf(s.pools.best[0].yamlNode))
 	}
 
@@ -75,6 +80,9 @@ func (s *service) routerCandidates(containers []*container) []routerProcess {
 	// Among several services, a proven tie beats a router or a picker that nothing contradicts.
 	closestRouters := closest(s, routers, s.relationOfRouter)
 	pickerRelation := max(s.pickers.relation, s.pools.relation)
+	if s.scheduler != nil {
+		pickerRelation = own
+	}
 	switch {
 	case s.otherServers == nil:
 	case closestRouters.relation == own && s.pickers.relation != own:

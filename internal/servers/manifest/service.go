@@ -26,6 +26,8 @@ type service struct {
 	allPickers       []*pickerContainer
 	usersByConfigMap map[*manifestObject][]*manifestObject
 
+	scheduler *llmScheduler // nil unless the servers are those of an LLMInferenceService with one
+
 	pools   candidates[*manifestObject]
 	pickers candidates[*pickerContainer]
 	// routers holds the containers of the fleet's router, once that is chosen.
@@ -36,6 +38,7 @@ type service struct {
 func newService(set *objectSet, chosen, servers []*container) *service {
 	s := &service{set: set, servers: chosen, allPickers: set.findPickers(), usersByConfigMap: set.findConfigMapUsers()}
 	s.otherServers = lists.Filter(servers, func(c *container) bool { return !slices.Contains(chosen, c) })
+	s.scheduler = chosen[0].object.findScheduler()
 
 	s.pools = closest(s, set.ofKind(poolKind), func(pool *manifestObject) relation {
 		return set.follow(readSelector(pool.get("spec", "selector")), pool.namespace, chosen)
@@ -76,6 +79,10 @@ func (s *service) relationOfOwner(o *manifestObject) relation {
 	case slices.ContainsFunc(s.servers, isInOwner):
 		return own
 	case slices.ContainsFunc(s.otherServers, isInOwner):
+		return foreign
+	case owner.kind == llmPresetKind && s.scheduler != nil && slices.Contains(s.scheduler.holders, owner):
+		return own
+	case owner.kind == llmPresetKind && s.servers[0].object.kind == llmServiceKind:
 		return foreign
 	case owner.kind == llmServiceKind && s.servers[0].object.kind != llmPresetKind:
 		selector := labelSelector{{key: llmServiceLabel, values: []string{owner.name}}}
@@ -122,6 +129,12 @@ func (s *service) relationOfPicker(picker *pickerContainer) relation {
 
 // relationOfConfig follows the picker's --config-file and volumes, or else the references to a ConfigMap.
 func (s *service) relationOfConfig(file pickerFile) relation {
+	if s.scheduler != nil {
+		if byScheduler := s.scheduler.relationOfConfig(file, s.pickers.best); byScheduler != possible {
+			return byScheduler
+		}
+	}
+
 	holder := file.object
 	byHolder := s.relationOf(holder)
 	isInHolder := func(p *pickerContainer) bool { return p.object == holder }

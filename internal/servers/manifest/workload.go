@@ -53,12 +53,20 @@ func (c *container) replicaCounts() (counts []countField, owner *nestedMapping) 
 		if n := mapping.get("replicas"); n.isScalar() {
 			counts = append(counts, c.env.parseCount("replicas", n))
 		}
+		if mapping.hasOwnReplicas() {
+			break
+		}
 	}
 	return counts, owner
 }
 
-// namedRole returns the role in the innermost enclosing name that contains either "prefill" or "decode", or "".
+// namedRole returns the role of the container's pool in an LLMInferenceService, or else the role in the innermost
+// enclosing name that contains either "prefill" or "decode", or "".
 func (c *container) namedRole() string {
+	if role := c.llmRole(); role != "" {
+		return role
+	}
+
 	for _, name := range c.enclosingNames() {
 		name = strings.ToLower(name)
 		switch prefill, decode := strings.Contains(name, servercmd.Prefill), strings.Contains(name, servercmd.Decode); {

@@ -1,0 +1,178 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func llmServiceOf(fields string) string {
+	return document(llmServiceKind, "prod/chat", "spec: {model: {name: chat-model, uri: 'hf://Qwen/Qwen3-8B'}, "+fields+"}")
+}
+
+func presetOf(name, fields string) string { return document(llmPresetKind, name, "spec: {"+fields+"}") }
+
+// mainWith writes a template whose main container has VLLM_ADDITIONAL_ARGS and the items of args.
+func mainWith(additionalArgs, args string) string {
+	return fmt.Sprintf("template: {containers: [{name: main, env: [{name: %s, value: %q}], args: [%s]}]}",
+		additionalArgsVariable, additionalArgs, args)
+}
+
+func inlineScheduler(weight int) string {
+	return fmt.Sprintf("router: {scheduler: {config: {inline: %q}}}", weightedConfig(weight))
+}
+
+func TestAnLLMInferenceServiceGetsThePresetsCommand(t *testing.T) {
+	const json = `{"cudagraph_mode": "NONE"}`
+	for _, c := range []struct{ fields, flag, want string }{
+		{fields: "replicas: 1", flag: "served-model-name", want: "chat-model"},
+		{fields: "template: {containers: [{name: sidecar}]}", flag: "model", want: kserveModelFolder},
+		{fields: "parallelism: {tensor: 4}", flag: tensorSizeFlag, want: "4"},
+		{fields: "parallelism: {tensor: 4}, " + mainWith("-tp 2", ""), flag: tensorSizeFlag, want: "2"},
+		{fields: mainWith("--max-num-seqs 96", "--max-num-seqs, '48'"), flag: "max-num-seqs", want: "48"},
+		{fields: mainWith("--enforce-eager\n--max-num-seqs 96\n", ""), flag: "max-num-seqs", want: "96"},
+		{fields: mainWith("", "--max-num-seqs 48"), flag: "max-num-seqs", want: "48"},
+		{fields: mainWith("--compilation-config '"+json+"'", ""), flag: "compilation-config", want: json},
+		{fields: mainWith("", "--compilation-config, '"+json+"'"), flag: "compilation-config", want: json},
+		{
+			fields: "parallelism: {data: 2}, " + mainWith("--data-parallel-size {{ .Spec.Parallelism.Data }}", ""),
+			flag:   "data-parallel-size",
+			want:   "2",
+		},
+		{
+			fields: "parallelism: {tensor: 4}, template: {containers: [{name: main, command: [vllm, serve, M]}]}",
+			flag:   tensorSizeFlag,
+			want:   "",
+		},
+	} {
+		command := readManifest(t, llmServiceOf(c.fields)).Pools[0].Command()
+
+		expect.Equal(t, c.fields, command.Value(c.flag), c.want)
+	}
+}
+
+func TestEachPoolOfKServeHasItsOwnCounts(t *testing.T) {
+	for fields, want := range map[string]string{
+		"replicas: 3": "3×1",
+		"replicas: 2, parallelism: {tensor: 4}, prefill: {replicas: 3}":                                          "prefill 3×1, decode 2×4",
+		"replicas: 2, prefill: {parallelism: {tensor: 2}}":                                                       "prefill 1×2, decode 2×1",
+		"scaling: {minReplicas: 4, maxReplicas: 8}, prefill: {}":                                                 "prefill 1×1, decode 4×1 autoscaled",
+		"replicas: 2, baseRefs: [{name: v3-kserve-config-llm-prefill-template}]":                                 "prefill 1×1, decode 2×1",
+		"replicas: 2, prefill: {template: {containers: [{command: [vllm, serve, M], name: main}]}, replicas: 3}": "prefill 3×1, decode 2×1",
+	} {
+		d := readManifest(t, llmServiceOf(fields))
+
+		var pools []string
+		for i, p := range d.Pools {
+			text := strings.TrimSpace(fmt.Sprintf("%s %d×%d", p.Role, p.Servers, p.Command().GPUs()))
+			if d.Sites[i].Autoscaled {
+				text += " autoscaled"
+			}
+			pools = append(pools, text)
+		}
+		expect.Equal(t, fields, strings.Join(pools, ", "), want)
+	}
+}
+
+func TestFieldsThatMayNotReachKServesServersAreNamed(t *testing.T) {
+	for fields, want := range map[string]string{
+		"parallelism: {tensor: 2}":                                                 "TP2*before 0.20*--tensor-parallel-size 2",
+		"parallelism: {tensor: 1, pipeline: 1, expert: false}":                     "",
+		"parallelism: {tensor: 2}, " + mainWith("-tp 2", ""):                       "",
+		"parallelism: {tensor: 4}, " + mainWith("-tp 2", ""):                       "does not apply parallelism.tensor",
+		"parallelism: {pipeline: 2}":                                               "does not apply parallelism.pipeline",
+		"parallelism: {pipeline: 2}, " + mainWith("-pp 2", ""):                     "",
+		"parallelism: {expert: true}":                                              "does not apply parallelism.expert",
+		"parallelism: {expert: true}, " + mainWith("--enable-expert-parallel", ""): "",
+		"kvCacheOffloading: {cpu: 10Gi}, model: {lora: {maxRank: 8}}":              "not read*model.lora, kvCacheOffloading",
+
+		"template: {containers: [{name: main, envFrom: [{configMapRef: {name: flags}}]}]}":            "takes words from*" + additionalArgsVariable,
+		"baseRefs: [{name: team}], template: {containers: [{name: main, command: [vllm, serve, M]}]}": "not read*the preset team",
+	} {
+		notes := readManifest(t, llmServiceOf(fields)).Sites[0].Notes
+
+		expect.Says(t, fields, strings.Join(notes, " "), want)
+	}
+}
+
+func TestKServesSchedulerIsThePicker(t *testing.T) {
+	const byReference = "router: {scheduler: {config: {ref: {name: plugins, key: a.yaml}}}}"
+	const withPresets = "baseRefs: [{name: first}, {name: second}]"
+	presets := presetOf("first", inlineScheduler(3)) + presetOf("kserve/second", inlineScheduler(4))
+
+	for _, c := range []struct{ name, files, want string }{
+		{name: "no scheduler", files: llmServiceOf("router: {route: {}}"), want: "none"},
+		{name: "an empty scheduler", files: llmServiceOf("router: {scheduler: {}}"), want: "llm_d default"},
+		{
+			name:  "KServe's preset",
+			files: llmServiceOf("baseRefs: [{name: v3-4-0-kserve-config-llm-scheduler}]"),
+			want:  "llm_d default",
+		},
+		{name: "an inline configuration", files: llmServiceOf(inlineScheduler(2)), want: "llm_d queue=2"},
+		{
+			name:  "a ConfigMap",
+			files: llmServiceOf(byReference) + configMapOf("other", 3) + configMapOf("plugins", 2),
+			want:  "llm_d queue=2",
+		},
+		{
+			name:  "a missing ConfigMap",
+			files: llmServiceOf(byReference) + configMapOf("other", 3),
+			want:  "llm_d ; not read: " + errNoSchedulerConfigMap.Error(),
+		},
+		{name: "the last preset", files: llmServiceOf(withPresets) + presets, want: "llm_d queue=4"},
+		{name: "the service over its presets", files: llmServiceOf(withPresets+", "+inlineScheduler(2)) + presets, want: "llm_d queue=2"},
+		{name: "presets of other services", files: llmServiceOf("router: {scheduler: {}}") + presets, want: "llm_d default"},
+		{
+			name:  "the picker of another service's preset",
+			files: llmServiceOf("replicas: 2") + presetOf("other", "router: {scheduler: {template: {containers: [{image: endpoint-picker, args: [-v]}]}}}"),
+			want:  "none",
+		},
+	} {
+		d := readManifest(t, c.files)
+
+		got := describeRouting(d)
+		if d.Picker != nil && d.Picker.IsKServeDefault {
+			got += "default"
+		}
+		expect.Equal(t, c.name, got, c.want)
+	}
+}
+
+func TestWhatKServeWouldMergeIsRefused(t *testing.T) {
+	for files, want := range map[string]string{
+		llmServiceOf("worker: {containers: [{name: main}]}"):                       "a.yaml:4*worker pods*kubectl get",
+		llmServiceOf("prefill: {worker: {}}"):                                      "worker pods",
+		llmServiceOf("baseRefs: [{name: kserve-config-llm-worker-data-parallel}]"): "worker pods",
+		llmServiceOf("baseRefs: [{name: team}]"):                                   "preset team, which is not in the files*kubectl get",
+		llmServiceOf("baseRefs: [{name: team}]") + presetOf("team", "replicas: 2"): "preset team, which sets spec.replicas",
+		llmServiceOf(mainWith("--chat-template 'a", "")):                           "a.yaml:4*not valid shell syntax",
+	} {
+		_, err := Read([]File{{"a.yaml", []byte(files)}}, "")
+
+		expect.Says(t, files, err, want)
+	}
+}
+
+func TestAnEditOfKServeChangesValuesButAddsNoFlag(t *testing.T) {
+	change := func(flag, value string) servercmd.Change {
+		return servercmd.Change{Name: flag, Option: "--" + flag, Value: value}
+	}
+	original := llmServiceOf("replicas: 3, parallelism: {tensor: 2}, " + mainWith("--max-num-seqs 96", ""))
+	d := readManifest(t, original)
+
+	edit, err := d.Edit([]Target{{Servers: 5, Changes: []servercmd.Change{change(tensorSizeFlag, "4"), change("max-num-seqs", "32")}}})
+
+	want := strings.NewReplacer("replicas: 3", "replicas: 5", "tensor: 2", "tensor: 4", "96", "32").Replace(original)
+	if err != nil || !strings.HasSuffix(string(edit.Text), want) {
+		t.Errorf("%v\n%s", err, edit.Text)
+	}
+	expect.Says(t, "the steps", fmt.Sprint(edit.ByHand), "before 0.20, also put --tensor-parallel-size 4")
+
+	edit, err = d.Edit([]Target{{Servers: 3, Changes: []servercmd.Change{change("max-num-batched-tokens", "512")}}})
+
+	expect.Says(t, "a new flag", err, "lacks --max-num-batched-tokens")
+	expect.Equal(t, "the text", string(edit.Text), "")
+}
