@@ -155,7 +155,7 @@ var silentChanges = []changeException{
 	{"sweep, fit log", "--class-column", "No target names a class."},
 	{"sweep, recommend, fleet, fit log", "cluster.cache.l1_gib", "The base is too small to evict a block."},
 	{"fleet", "--gpu-memory-utilization", "The base does not fill the KV cache, and its answer does not give the size."},
-	{"sweep, recommend", "--verbose", "The base prints JSON, which has every trial and figure."},
+	{"sweep, recommend, explain*", "--verbose", "The base prints JSON, which has every trial and figure."},
 	{"fit log", "--requests", "The file itself shows that it is a log of requests."},
 	{"recommend", "--seed, seed", "One instance leaves a router no choice."},
 	{"explain request", "--trace", "The base prints JSON, which lacks the sentence on cache misses."},

@@ -51,6 +51,7 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, serverFla
 	}
 
 	result.Findings.Join(slices.Concat(f.fitFlags.unusedKeyFindings(cmd, base, pace), sloFindings(cmd.Flags()))...)
+	result.Verbose = f.verbose
 	err = f.printExplanation(cmd, result)
 	if err == nil && !f.json && !f.quiet && len(paths) == 1 && tellsSharedPrefixes(result.Focus().Load) {
 		printRemark(cmd.ErrOrStderr(), "to see why prompts miss the cache, give this trace and these servers to "+
@@ -120,6 +121,8 @@ func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path 
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
+
+	result.Verbose = f.verbose
 	return f.printExplanation(cmd, result)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/questions/health"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -94,7 +95,15 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return f.saveAndPrint(cmd, outcome, mediansTable(outcome), f.usageNote(outcome), findingsTable(outcome))
+
+	table := health.FitTable(outcome)
+	if table.IsEmpty() {
+		table = mediansTable(outcome)
+	}
+	if outcome.Refusal == nil {
+		table.Note = human.Join(" ", table.Note, strings.Join(loadNotes(outcome), " "))
+	}
+	return f.saveAndPrint(cmd, outcome, table, f.usageNote(outcome), findingsTable(outcome))
 }
 
 // usageNote says what a correction assumes, and what to do with it.
@@ -110,11 +119,11 @@ func (f *fitFlags) usageNote(outcome *fitting.Outcome) page.Table {
 	return page.Table{Note: assumes + "To use it, add --fitted " + f.outFile + " to simulate, sweep or recommend."}
 }
 
-// saveAndPrint saves a correction unless it was rejected, and prints the outcome. The text opens with the worst metric
-// if that is still far off, and with what was fitted.
+// saveAndPrint saves a correction unless it was rejected, and prints the outcome. The text opens with how well the
+// fit matches, and with what was fitted.
 func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, tables ...page.Table) (err error) {
-	opening := human.Join(" ", outcome.Outage, outcome.Misfit())
-	if opening != "" && f.json {
+	opening := human.Join(" ", outcome.Outage, outcome.Opening())
+	if f.json && outcome.Outage+outcome.Misfit() != "" {
 		printRemark(cmd.ErrOrStderr(), opening)
 	}
 	if outcome.Refusal == nil {
@@ -137,7 +146,7 @@ func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, ta
 	return cmp.Or(outcome.Refusal, asRunFailure(err))
 }
 
-// mediansTable lays out the medians before and after a correction, and says what it was fitted to.
+// mediansTable lays out the medians before and after a correction.
 func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 	points := outcome.Card.Requests.Points
 	statistic := outcome.Loads[0].Statistic()
@@ -204,10 +213,6 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 			addRow("predicted after the fit", point.Predicted, throughput.Predicted)
 		}
 	}
-
-	if outcome.Refusal == nil {
-		table.Note = strings.Join(loadNotes(outcome), " ")
-	}
 	return table
 }
 
@@ -253,7 +258,6 @@ func cardNotes(card *fit.Card) []string {
 
 // loadNotes returns sentences on the measured loads: what the fit assumed about them, and which requests it used.
 func loadNotes(outcome *fitting.Outcome) (notes []string) {
-	requests := outcome.Card.Requests
 	if outcome.RandomRouting {
 		notes = append(notes,
 			"The prompts are assumed to be random tokens, which activate other experts than text does. For text, add --set latency.routing=recorded.")
@@ -272,42 +276,55 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 		notes = append(notes, spreadNote(spreads[len(spreads)/2]))
 	}
 
+	// The series knows a load in a sentence by its whole name.
+	series := measurement.SeriesOf(outcome.Loads)
+	notesByLoad := make([][]string, len(outcome.Loads))
 	for i, load := range outcome.Loads {
-		name := filepath.Base(load.Name)
+		name := load.Name
+		if series == nil {
+			name = filepath.Base(name)
+		}
+
 		if load.Rebuilt && !allRebuilt {
-			notes = append(notes, fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name))
+			notesByLoad[i] = []string{fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name)}
 		}
-		if load.Rebuilt && load.Shares {
-			notes = append(notes, fmt.Sprintf("The simulation of %s finds %s of its prompt tokens cached.",
-				name, human.Percent(requests.Points[i].CachedPredicted/100)))
-		}
-		if length := load.Drafts.AcceptanceLength; length > 0 {
-			notes = append(notes, fmt.Sprintf(
-				"The fit uses the acceptance length that %s states, %.2f tokens per forward pass.",
-				name, length))
-		}
+		notesByLoad[i] = append(notesByLoad[i], notesOnLoad(name, load, &outcome.Card.Requests.Points[i])...)
+	}
+	return append(notes, series.MergeSentences(notesByLoad)...)
+}
 
-		if load.Compared < load.Measured {
-			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.",
-				human.Count(float64(load.Compared)), human.Count(float64(load.Measured)), name))
-		}
-		if load.Unstreamed > 0 && !load.Doubt.Coarse {
-			notes = append(notes, fmt.Sprintf("The TTFT of %s of %s is not used, since the whole output came at once.",
-				human.Counted(load.Unstreamed, "request"), name))
-		}
+// notesOnLoad returns the sentences of [loadNotes] on one load.
+func notesOnLoad(name string, load *measurement.Load, point *fit.PointCard) (notes []string) {
+	if load.Rebuilt && load.Shares {
+		notes = append(notes, fmt.Sprintf("The simulation of %s finds %s of its prompt tokens cached.",
+			name, human.Percent(point.CachedPredicted/100)))
+	}
+	if length := load.Drafts.AcceptanceLength; length > 0 {
+		notes = append(notes, fmt.Sprintf(
+			"The fit uses the acceptance length that %s states, %.2f tokens per forward pass.",
+			name, length))
+	}
 
-		if load.FromEnds {
-			notes = append(notes,
-				fmt.Sprintf("The fit reads the timestamps of %s as the ends of the requests; other commands read them as arrivals.",
-					name))
-		}
-		if load.Instances > 1 {
-			notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", load.Instances, name))
-		}
-		if p := &requests.Points[i]; p.LeftOut > 0 {
-			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).",
-				human.Counted(p.LeftOut, "row"), name, measurement.FormatReasons(p.Reasons)))
-		}
+	if load.Compared < load.Measured {
+		notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.",
+			human.Count(float64(load.Compared)), human.Count(float64(load.Measured)), name))
+	}
+	if load.Unstreamed > 0 && !load.Doubt.Coarse {
+		notes = append(notes, fmt.Sprintf("The TTFT of %s of %s is not used, since the whole output came at once.",
+			human.Counted(load.Unstreamed, "request"), name))
+	}
+
+	if load.FromEnds {
+		notes = append(notes,
+			fmt.Sprintf("The fit reads the timestamps of %s as the ends of the requests; other commands read them as arrivals.",
+				name))
+	}
+	if load.Instances > 1 {
+		notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", load.Instances, name))
+	}
+	if point.LeftOut > 0 {
+		notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).",
+			human.Counted(point.LeftOut, "row"), name, measurement.FormatReasons(point.Reasons)))
 	}
 	return notes
 }

@@ -53,6 +53,14 @@ func (f *measuredFleet) alternativeConfigs(loads []*measurement.Load) []similarC
 			value: n / 2,
 		})
 	}
+
+	// A benchmark may have reached only one of the servers, which then also computes its own prompts.
+	if len(f.plan.Pools) > 1 {
+		configs = append(configs, similarConfig{name: "1 aggregated instance", key: tunable.Instances, value: 1})
+	} else if f.statedInstances/2 > 1 && !f.instancesCoupled {
+		configs = append(configs, similarConfig{name: "1 instance", key: tunable.Instances, value: 1})
+	}
+
 	if engine.EnablePrefixCaching && assumesHits(loads) {
 		configs = append(configs, similarConfig{
 			name:  "no prefix caching",
@@ -146,7 +154,7 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 // matchingAlternatives returns the configurations that explain every load, the closest first.
 func (c *Check) matchingAlternatives(ctx context.Context, configs []similarConfig) (alternatives []Alternative) {
 	for _, similar := range configs {
-		other, err := c.servers.withSettings(similar.assignment())
+		other, err := c.servers.configuredAs(similar)
 		if err != nil { // the model cannot run with this setting
 			continue
 		}

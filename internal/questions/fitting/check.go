@@ -54,6 +54,7 @@ func (f *measuredFleet) checkLoads(
 	check := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
 	check.Server = f.plan.Pools[0].DescribeServer()
 	check.LinkAssumption = linkAssumption(f.plan)
+	var findingsByLoad []metrics.Findings
 	for _, l := range loads {
 		speed, err := f.speedAt(ctx, l)
 		if err != nil {
@@ -64,8 +65,9 @@ func (f *measuredFleet) checkLoads(
 		}
 		check.Loads = append(check.Loads, speed)
 		check.Normal = check.Normal && speed.Normal
-		check.addLoadFindings(speed)
+		findingsByLoad = append(findingsByLoad, check.loadFindings(speed))
 	}
+	check.Findings.Join(measurement.SeriesOf(loads).MergeFindings(findingsByLoad)...)
 
 	slices.SortStableFunc(check.Loads, func(a, b *Speed) int {
 		return a.Load.Pace.Load().Compare(b.Load.Pace.Load())
@@ -86,19 +88,19 @@ func linkAssumption(plan *run.Plan) string {
 	return ""
 }
 
-// addLoadFindings adds the caveats to the verdict on a load.
-func (c *Check) addLoadFindings(speed *Speed) {
+// loadFindings returns the caveats to the verdict on a load.
+func (c *Check) loadFindings(speed *Speed) (findings metrics.Findings) {
 	load := speed.Load
-	c.servers.compareServer(load, &c.Findings)
-	c.Findings.Join(load.Figures.Findings()...)
-	c.Findings.Join(speed.imageFindings...)
-	c.Findings.Join(run.Unmeasured(c.servers.plan, int64(load.Figures.InputTokens))...)
+	c.servers.compareServer(load, &findings)
+	findings.Join(load.Figures.Findings()...)
+	findings.Join(speed.imageFindings...)
+	findings.Join(run.Unmeasured(c.servers.plan, int64(load.Figures.InputTokens))...)
 
 	if load.Doubt.Text != "" {
-		c.Findings.Add("times_in_doubt", "In %s, %s", load.Name, load.Doubt.Message().OneLine())
+		findings.Add("times_in_doubt", "In %s, %s", load.Name, load.Doubt.Message().OneLine())
 	}
 	if c.servers.speculativeConfig() == nil && load.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens {
-		c.Findings.Add("description_in_doubt",
+		findings.Add("description_in_doubt",
 			"The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.",
 			load.Name, load.Drafts.ChunkTokens, describeDraftsAdvice)
 	}
@@ -106,13 +108,14 @@ func (c *Check) addLoadFindings(speed *Speed) {
 	switch {
 	case !speed.TTFT.hasPosition(Below):
 	case speed.queueSuspicion != "":
-		c.Findings.Add("description_in_doubt", "The TTFT of %s is below its range, because its requests queued less than the simulated ones. %s.",
+		findings.Add("description_in_doubt", "The TTFT of %s is below its range, because its requests queued less than the simulated ones. %s.",
 			load.Name, speed.queueSuspicion)
 	case !load.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching:
-		c.Findings.Add("reuse_differs",
+		findings.Add("reuse_differs",
 			"The TTFT of %s is below its range. Prompts hit the prefix cache when a benchmark is repeated, which also lowers TPOT: "+
 				"measure again with another seed, or state --shared-prefix.", load.Name)
 	}
+	return findings
 }
 
 var (

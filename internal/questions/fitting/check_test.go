@@ -152,7 +152,7 @@ func TestAVerdictIsLimitedByWhatItsLoadShows(t *testing.T) {
 		{serversOf(t, "engine.enable_prefix_caching=false"), measurement.Load{}, Below, ""},
 	} {
 		check := &Check{servers: c.servers}
-		check.addLoadFindings(&Speed{Load: &c.load, TTFT: &Expectation{Position: c.ttft}})
+		check.Findings = check.loadFindings(&Speed{Load: &c.load, TTFT: &Expectation{Position: c.ttft}})
 		expect.Says(t, i, textOf(check.Findings), c.want)
 	}
 }

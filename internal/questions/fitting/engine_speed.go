@@ -43,7 +43,7 @@ func (s engineSpeed) isInRange(servers *measuredFleet) bool {
 func (s engineSpeed) alternativesAmong(servers *measuredFleet, better []similarConfig) []Alternative {
 	alternatives := []Alternative{}
 	for _, similar := range better {
-		other, _ := servers.withSettings(similar.assignment()) // already resolved without an error
+		other, _ := servers.configuredAs(similar) // already resolved without an error
 		s.factor = similar.factor
 		if speed := s.compareWithRange(other); speed != nil && speed.TPOT.hasPosition(Within) {
 			alternatives = append(alternatives, Alternative{

@@ -64,22 +64,25 @@ const checkConfigAdvice = "Check the GPU, the layout and the number of instances
 // user who is sure of the configuration can set the speedup that the error suggests.
 func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, refusal error) {
 	factor, numRequests := f.params.factor, 0
+	findingsByLoad := make([]metrics.Findings, len(f.loads))
 	for i, l := range f.loads {
 		// If the factor is implausible and the file's times are suspect, blame the file and not the configuration.
 		if l.Doubt.Text != "" && !l.Doubt.Coarse && measurement.IsImplausibleFactor(factor) {
 			return nil, l.Doubt.Message().At(l.Name)
 		}
-		if l.Doubt.Text != "" {
-			findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
-		}
 
-		f.compareServer(l, &findings)
-		f.warnOfDrafts(l, &findings)
-		f.warnOfCacheHits(i, &findings)
-		f.warnOfLoad(i, &findings)
-		f.addImageFindings(&f.simulatedLoads[i], &findings)
+		ofLoad := &findingsByLoad[i]
+		if l.Doubt.Text != "" {
+			ofLoad.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
+		}
+		f.compareServer(l, ofLoad)
+		f.warnOfDrafts(l, ofLoad)
+		f.warnOfCacheHits(i, ofLoad)
+		f.warnOfLoad(i, ofLoad)
+		f.addImageFindings(&f.simulatedLoads[i], ofLoad)
 		numRequests += l.Compared
 	}
+	findings = measurement.SeriesOf(f.loads).MergeFindings(findingsByLoad)
 
 	if numRequests < fewRequests {
 		findings.Add("thin_evidence",
@@ -363,8 +366,28 @@ func (c *similarConfig) assignment() keys.Assignment {
 	return keys.Assign("the fit", c.key, fmt.Sprint(c.value))
 }
 
-// nearbyConfigs lists the other GPUs of the same series, half and twice the tensor parallelism, and another format of
-// the weights: fp8 in place of bf16, or bf16 in place of any other.
+// configuredAs returns the servers of a similar configuration. A number of instances replaces a prefill and a decode
+// pool by aggregated servers, which have the settings of the decode pool.
+func (f *measuredFleet) configuredAs(similar similarConfig) (*measuredFleet, error) {
+	if similar.key != tunable.Instances || len(f.plan.Pools) == 1 {
+		return f.withSettings(similar.assignment())
+	}
+
+	assignments := []keys.Assignment{similar.assignment()}
+	for _, leaf := range f.baseConfig.Leaves() {
+		key, isOfDecodePool := strings.CutPrefix(leaf.Path, "cluster.decode.")
+		if isOfDecodePool && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")) {
+			assignments = append(assignments, keys.Assign("the fit", key, string(leaf.Value)))
+		}
+	}
+
+	aggregated := *f
+	aggregated.baseConfig = f.baseConfig.Without("cluster.prefill", "cluster.decode", "cluster.topology")
+	return aggregated.withSettings(assignments...)
+}
+
+// nearbyConfigs lists the other GPUs of the same series, half and twice the tensor parallelism, the default of 1 that a
+// lost flag leaves, and another format of the weights: fp8 in place of bf16, or bf16 in place of any other.
 func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 	add := func(name, key string, value any) {
 		configs = append(configs, similarConfig{name: name, key: key, value: value})
@@ -386,6 +409,9 @@ func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 	}
 
 	tp := pool.Engine.TensorParallelSize
+	if tp > 2 {
+		add("TP1", tunable.TensorParallel, 1)
+	}
 	if tp%2 == 0 {
 		add(fmt.Sprint("TP", tp/2), tunable.TensorParallel, tp/2)
 	}
@@ -420,7 +446,7 @@ func (f *measuredFleet) betterFittingConfigs(
 ) (better []similarConfig) {
 	const minGain = 1.1
 	for _, similar := range f.alternativeConfigs(loads) {
-		other, err := f.withSettings(similar.assignment())
+		other, err := f.configuredAs(similar)
 		if err != nil { // the model cannot run with this setting
 			continue
 		}

@@ -30,9 +30,13 @@ const misfitTolerance = 0.25
 
 // Misfit returns a sentence on the measured metric that a correction leaves furthest off, if that is by more than
 // a quarter. Otherwise, and for a refused correction, it returns "".
-func (o *Outcome) Misfit() (text string) {
+func (o *Outcome) Misfit() string {
+	return o.misfitOf(slices.Concat(o.Card.Requests.Points, o.HeldOut))
+}
+
+func (o *Outcome) misfitOf(points []fit.PointCard) (text string) {
 	worst, numMisfits := misfitTolerance, 0
-	for _, point := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
+	for _, point := range points {
 		for _, metric := range LatencyMetrics {
 			measuredMs, predictedMs := metric.Of(point.Measured), metric.Of(point.Predicted)
 			relativeError := math.Abs(predictedMs/measuredMs - 1)

@@ -111,7 +111,8 @@ func prepareLoads(
 		correction.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
 	}
 
-	for _, load := range correction.loads {
+	findingsByLoad := make([]metrics.Findings, len(correction.loads))
+	for i, load := range correction.loads {
 		if load.Doubt.Impossible {
 			return nil, load.Doubt.Message().At(load.Name)
 		}
@@ -128,14 +129,16 @@ func prepareLoads(
 		}
 
 		if spread != nil && !isSummary(load) {
-			correction.Findings.Join(metrics.NoEffect("trace.spread", load.Name+" has the lengths of each request"))
+			findingsByLoad[i].Join(metrics.NoEffect("trace.spread", load.Name+" has the lengths of each request"))
 		}
 		if opts.Images.Count > 0 && !load.TakesImages {
-			correction.Findings.Join(metrics.NoEffect("--images",
+			findingsByLoad[i].Join(metrics.NoEffect("--images",
 				load.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
-		correction.Findings.Join(findingsWithAdapters(servers.plan, load)...)
+		findingsByLoad[i].Join(findingsWithAdapters(servers.plan, load)...)
 	}
+
+	correction.Findings.Join(measurement.SeriesOf(correction.loads).MergeFindings(findingsByLoad)...)
 	return correction, measurement.CheckStatedImages(correction.loads, &correction.Findings)
 }
 

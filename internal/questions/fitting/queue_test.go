@@ -85,7 +85,7 @@ func TestOnlyAQueuedLoadShowsItsThroughput(t *testing.T) {
 func TestAShortQueueIsNoSignOfCacheHits(t *testing.T) {
 	check := &Check{servers: serversOf(t)}
 
-	check.addLoadFindings(&Speed{
+	check.Findings = check.loadFindings(&Speed{
 		Load: &measurement.Load{}, TTFT: &Expectation{Position: Below}, queueSuspicion: "The KV cache may be larger",
 	})
 

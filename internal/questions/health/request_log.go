@@ -26,6 +26,10 @@ type Log struct {
 	Text     string           `json:"text"`
 	Findings metrics.Findings `json:"findings"`
 	Others   []*Log           `json:"others,omitempty"` // the later loads of the same file or folder
+
+	// Verbose makes the text explain each of three or more loads, in place of an overview.
+	Verbose  bool `json:"-"`
+	overview loadOverview
 }
 
 // Diagnoser diagnoses the run in a folder, as [diagnose.Run] does.
@@ -45,37 +49,58 @@ func OfLog(logs *logruns.Set, path string, opts diagnose.Options, diagnoseRun Di
 			return nil, err
 		}
 
-		explanation := &Log{}
-		explanations = append(explanations, explanation)
-		if len(sources) > 1 {
+		explanation, err := explainSource(source, dir, opts, diagnoseRun)
+		if err == nil && len(sources) > 1 {
 			explanation.Name = loadName(source.Name, source.Load())
+			explanation.overview, err = overviewOf(source, dir, explanation.Diagnosis, opts)
 		}
-
-		// Without the starts of its requests, a result can only be summarized.
-		if source.Trace == nil {
-			figures := source.Figures()
-			explanation.Text = strings.Join(summarize(figures, source.Load(), opts.Target), " ")
-			explanation.Findings = figures.Findings()
-			continue
-		}
-
-		opts.Log = source.Trace
-		explanation.Diagnosis, err = diagnoseRun(dir, opts)
 		if err != nil {
 			return nil, err
 		}
-
-		breaks, err := prefixbreak.OfTrace(source.Trace)
-		if err != nil {
-			return nil, err
-		}
-		explanation.Diagnosis.Text = human.Join(" ", explanation.Diagnosis.Text, breaks.Brief())
-		explanation.Text = explanation.Diagnosis.Text
-		explanation.Findings = explanation.Diagnosis.Findings
+		explanations = append(explanations, explanation)
 	}
 
 	explanations[0].Others = explanations[1:]
 	return explanations[0], nil
+}
+
+// explainSource explains a source that has been written as a run into dir.
+func explainSource(source *measurement.Source, dir string, opts diagnose.Options, diagnoseRun Diagnoser) (*Log, error) {
+	// Without the starts of its requests, a result can only be summarized.
+	if source.Trace == nil {
+		figures := source.Figures()
+		text := strings.Join(summarize(figures, source.Load(), opts.Target), " ")
+		return &Log{Text: text, Findings: figures.Findings()}, nil
+	}
+
+	opts.Log = source.Trace
+	diagnosis, err := diagnoseRun(dir, opts)
+	if err != nil {
+		return nil, err
+	}
+
+	breaks, err := prefixbreak.OfTrace(source.Trace)
+	if err != nil {
+		return nil, err
+	}
+	diagnosis.Text = human.Join(" ", diagnosis.Text, breaks.Brief())
+	return &Log{Diagnosis: diagnosis, Text: diagnosis.Text, Findings: diagnosis.Findings}, nil
+}
+
+func overloadOf(m measurement.Figures, load runs.Load) *measurement.Overload {
+	const longPrefillMs = 5000 // without a configuration, a TTFT must be twice this to show a queue
+	return m.Overload(measurement.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs)
+}
+
+// typicalTime returns the median, or else the mean. The statistic is "" if neither is known.
+func typicalTime(times metrics.Distribution) (statistic string, ms float64) {
+	switch {
+	case times.Median > 0:
+		return "median", times.Median
+	case times.Mean > 0:
+		return "mean", times.Mean
+	}
+	return "", 0
 }
 
 func loadName(name string, load runs.Load) string {
@@ -84,18 +109,15 @@ func loadName(name string, load runs.Load) string {
 
 // summarize says what a benchmark's summary shows by itself.
 func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentences []string) {
-	const longPrefillMs = 5000 // without a configuration, a TTFT must be twice this to show a queue
-	if o := m.Overload(measurement.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs); o != nil {
+	if o := overloadOf(m, load); o != nil {
 		sentences = append(sentences, overloadText(o, ""))
 	}
 
 	var latencies []string
 	for i, d := range []metrics.Distribution{m.TTFT, m.TPOT, m.E2E} {
 		name := []string{"TTFT", "TPOT", "E2E"}[i]
-		if d.Median > 0 {
-			latencies = append(latencies, fmt.Sprintf("median %s is %s", name, human.Duration(d.Median)))
-		} else if d.Mean > 0 {
-			latencies = append(latencies, fmt.Sprintf("mean %s is %s", name, human.Duration(d.Mean)))
+		if statistic, ms := typicalTime(d); statistic != "" {
+			latencies = append(latencies, fmt.Sprintf("%s %s is %s", statistic, name, human.Duration(ms)))
 		}
 	}
 	if latencies != nil {
@@ -113,6 +135,14 @@ func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentenc
 // WriteText prints the explanations. A note that the last explanation also has is printed only there.
 func (l *Log) WriteText(w io.Writer) (err error) {
 	explanations := append([]*Log{l}, l.Others...)
+	var levels []measurement.Level
+	for _, explanation := range explanations {
+		levels = append(levels, explanation.overview.level)
+	}
+	if series := measurement.NewSeries(levels); series != nil && !l.Verbose {
+		return writeSeries(w, series, explanations)
+	}
+
 	last := explanations[len(explanations)-1]
 	for _, explanation := range explanations {
 		if explanation.Name != "" {
@@ -135,8 +165,13 @@ func (l *Log) WriteText(w io.Writer) (err error) {
 	}
 
 	if last.Diagnosis == nil && err == nil {
-		_, err = fmt.Fprintln(w, "To learn whether that is normal, add --gpu and --server-command or --model.")
+		err = writeServersAdvice(w)
 	}
+	return err
+}
+
+func writeServersAdvice(w io.Writer) error {
+	_, err := fmt.Fprintln(w, "To learn whether that is normal, add --gpu and --server-command or --model.")
 	return err
 }
 

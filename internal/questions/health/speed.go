@@ -33,6 +33,9 @@ type Speed struct {
 	Limits    *diagnose.Limits    `json:"limits,omitempty"`
 	Diagnosis *diagnose.Diagnosis `json:"diagnosis,omitempty"`
 
+	// Verbose makes the text give the ranges of each of three or more loads, in place of a line for each.
+	Verbose bool `json:"-"`
+
 	likeness         *fitting.Likeness // nil if no simulation behaves like the measurement
 	simulatedSummary *metrics.Summary  // of that simulation
 }
@@ -72,14 +75,11 @@ func OfSpeed(
 // speedVerdict returns the opening of the answer. It names the lightest load that overloaded the server, if any did,
 // and then gives the verdict on the speed.
 func speedVerdict(check *fitting.Check) string {
-	focus := check.Focus()
-	verdict, text := "Normal", latencyVerdict(check)
-	if _, e := focus.Primary(); focus.Queued || focus.Stalled || e.Position == fitting.Above {
-		verdict = "Slow"
-	} else if !focus.Normal {
-		verdict = "Fast"
+	if series := seriesOf(check); series != nil {
+		return seriesVerdict(check, series)
 	}
 
+	verdict, text := verdictOn(check.Focus()), latencyVerdict(check)
 	if advice := check.ImageAdvice(); advice != "" {
 		return advice + " For text alone, " + text
 	}
@@ -96,6 +96,19 @@ func speedVerdict(check *fitting.Check) string {
 		overloadText(check.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
 }
 
+// verdictOn returns the word for the speed under one load.
+func verdictOn(speed *fitting.Speed) string {
+	switch _, primary := speed.Primary(); {
+	case speed.Stalled && !speed.Queued && primary.Position == fitting.Below:
+		return "Unclear" // its requests were fast, but the run was long
+	case speed.Queued, speed.Stalled, primary.Position == fitting.Above:
+		return "Slow"
+	case !speed.Normal:
+		return "Fast"
+	}
+	return "Normal"
+}
+
 // linkCaveat returns the assumed link if it may be why a measurement is not as expected, and otherwise "".
 func linkCaveat(check *fitting.Check) string {
 	if check.Normal || check.Focus().Stalled {
@@ -106,9 +119,10 @@ func linkCaveat(check *fitting.Check) string {
 
 // verdictAfterOverload words each verdict for the sentence that follows a report of overload.
 var verdictAfterOverload = map[string]string{
-	"Normal": "as fast as it should be",
-	"Slow":   "also slow",
-	"Fast":   "faster than expected",
+	"Normal":  "as fast as it should be",
+	"Slow":    "also slow",
+	"Fast":    "faster than expected",
+	"Unclear": "hard to judge",
 }
 
 func overloadText(o *measurement.Overload, where string) string {
@@ -176,15 +190,27 @@ func (s *Speed) likenessText() string {
 	return text + "."
 }
 
+// focusName names the load that is explained as the table above does.
+func (s *Speed) focusName() string {
+	if seriesOf(s.Check) == nil {
+		return s.Focus().Name
+	}
+	return loadName(s.Focus().Name, s.Focus().Load.Pace.Load())
+}
+
 // WriteText prints the answer.
 func (s *Speed) WriteText(w io.Writer) error {
 	var tables []page.Table
-	for _, load := range s.Loads {
-		tables = append(tables, speedTable(load))
+	if series := seriesOf(s.Check); series != nil && !s.Verbose {
+		tables = append(tables, speedSeriesTable(s.Check, series))
+	} else {
+		for _, load := range s.Loads {
+			tables = append(tables, speedTable(load))
+		}
 	}
 
 	last := &tables[len(tables)-1]
-	last.Note = "The prediction is for " + s.Server + "."
+	last.Note = human.Join(" ", last.Note, "The prediction is for "+s.Server+".")
 	if l := s.Focus().Load; l.Times == nil {
 		last.Note += " The requests were generated from the mean lengths; uneven lengths lower a real run's throughput."
 	}
@@ -202,7 +228,7 @@ func (s *Speed) WriteText(w io.Writer) error {
 
 	var sentences []string
 	if len(s.Loads) > 1 {
-		sentences = append(sentences, "The rest is about "+s.Focus().Name+".")
+		sentences = append(sentences, "The rest is about "+s.focusName()+".")
 	}
 	sentences = append(sentences, s.SLO...)
 	fmt.Fprintln(w)

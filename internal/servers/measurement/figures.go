@@ -177,6 +177,38 @@ func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 	return sentences
 }
 
+// Meets reports whether the requests kept an SLO, of whose bounds a fraction attain must meet all. It returns nil if the
+// percentiles of a summary leave that open.
+func (f *Figures) Meets(slo *metrics.SLA, attain float64) *bool {
+	isDecided := true
+	for _, r := range f.judgeObjectives(slo) {
+		if r.BudgetUsed != nil && r.Missed() {
+			return new(false)
+		}
+		isDecided = isDecided && r.BudgetUsed != nil
+	}
+
+	// At best, the same requests miss each bound. At worst, different ones do.
+	completed := float64(f.Completed) / float64(f.Completed+f.Failed)
+	best, worst := 1.0, 1.0
+	for i, bound := range []*float64{slo.TTFTMs, slo.ITLMs, slo.E2EMs} {
+		if bound != nil {
+			low, high := f.attainmentRange(f.latencies()[i], *bound)
+			best = min(best, completed*high)
+			worst -= 1 - float64(completed*low)
+		}
+	}
+
+	const rounding = 1e-9
+	switch {
+	case best < attain-rounding:
+		return new(false)
+	case isDecided && worst >= attain-rounding:
+		return new(true)
+	}
+	return nil
+}
+
 // attainmentRange returns the lowest and the highest fraction of the requests that can have met a bound.
 func (f *Figures) attainmentRange(metric latencyMetric, boundMs float64) (low, high float64) {
 	if v := f.sortedValues(metric); len(v) > 0 {

@@ -452,7 +452,7 @@ var msPerUnit = map[string]float64{
 	"ns":  1e-6,
 }
 
-// parseAIPerf reads profile_export_aiperf.json (JsonExportData of AIPerf 0.13). Its load is the last phase
+// parseAIPerf reads profile_export_aiperf.json (JsonExportData of AIPerf 0.13). Its load is the measured phase
 // of input_config, or in older versions the section loadgen.
 func parseAIPerf(v gjson.Result) benchmarkResult {
 	config := v.Get("input_config")
@@ -484,12 +484,22 @@ func parseAIPerf(v gjson.Result) benchmarkResult {
 	r.server = serverinfo.ReadReport(gjson.Result{}, config.Get("[models.items.0.name,endpoint.model_names.0]|0"))
 
 	load := config.Get("loadgen")
+	numPhases := 0
 	for _, phase := range config.Get("phases").ForEach {
 		if !phase.Get("exclude_from_results").Bool() &&
 			phase.Get("kind").Str != "warmup" &&
 			phase.Get("name").Str != "warmup" {
 			load = phase
+			numPhases++
 		}
+	}
+
+	// AIPerf writes a summary for each phase and one for all, and each holds the settings of all phases.
+	if numPhases > 1 {
+		r.parseErr = usererr.New("this run of AIPerf has %d measured phases, and its summaries do not say which load is theirs",
+			numPhases).
+			Remedy("Give the %s of that run, which has each request.", aiperfRequests)
+		return r
 	}
 
 	r.hasFixedCount = positiveInt(load, "requests", "request_count") > 0 &&

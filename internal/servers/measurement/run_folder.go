@@ -81,14 +81,15 @@ func (s *Source) coversPeriod() bool {
 
 func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 	figures := s.Figures()
-	hasTimes := figures.TTFT.Median > 0 ||
-		figures.TPOT.Median > 0 ||
-		figures.E2E.Median > 0 ||
-		figures.OutputRate > 0
+	hasTimes := figures.OutputRate > 0
+	for _, metric := range figures.latencies() {
+		hasTimes = hasTimes || metric.statistics.Median > 0 || metric.statistics.Mean > 0
+	}
+
 	// Only a result in which every request failed may lack times.
 	if !hasTimes && (figures.Completed > 0 || figures.Failed == 0) {
 		return nil, usererr.New("the result has no measured times").
-			Remedy("Give a result with the median of TTFT, TPOT or E2E, or with its throughput.")
+			Remedy("Give a result with the median or the mean of TTFT, TPOT or E2E, or with its throughput.")
 	}
 
 	// Start from the summary of a run without requests, and fill in what the result states.

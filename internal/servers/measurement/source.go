@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 // Source is one measurement: a log, or one run of a benchmark.
@@ -188,6 +189,13 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	}
 	if traceErr == nil && opened.Header().Format == aiperfFormat {
 		return []*Source{{Name: name, Trace: opened, result: aiperfSummary(path)}}, nil
+	}
+
+	if traceErr == nil && opened.Header().Format == sheet.Name {
+		head, _ := textfile.ReadHead(path, maxTableBytes) // it has just been read as a trace
+		if summarizesRuns(head) || (opened.Report().Untimed > 0 && IsResultTable(head)) {
+			return nil, ErrResultTable.At(name)
+		}
 	}
 
 	// A file that is no trace may be a benchmark's summary, and some formats are both.

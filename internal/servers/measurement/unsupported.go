@@ -13,7 +13,7 @@ var unsupportedFormats = []struct {
 	{lazyregexp.New(`Serving Benchmark Result|Median TPOT \(ms\):`),
 		usererr.New("a part of the benchmark's result is missing").
 			Remedy(`Copy its whole block, with the lines "Successful requests" and "Total input tokens".`)},
-	{lazyregexp.New(`AIPerf \||Request Throughput \(requests/sec\)`),
+	{lazyregexp.New(`AIPerf \||(?m)^\W*Request Throughput \(requests/sec\)\W*\d`),
 		usererr.New("AIPerf's table does not say how its requests were sent").
 			Remedy("Give the profile_export_aiperf.json of that run, or its folder.")},
 	{lazyregexp.New(`Succeed requests|Total / Success / Failed`),
@@ -33,6 +33,10 @@ func UnsupportedFormatError(name string, text []byte) error {
 		if form.pattern.Match(text) {
 			return form.err.At(name)
 		}
+	}
+
+	if IsResultTable(text) {
+		return ErrResultTable.At(name)
 	}
 	return nil
 }

@@ -1,0 +1,120 @@
+package measurement
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// resultLine is a row of a table of results, in the form in which vllm bench serve saves a result.
+const resultLine = `{"max_concurrency":8,"completed":80,"total_input_tokens":80000,"total_output_tokens":16000,` +
+	`"mean_ttft_ms":120,"mean_tpot_ms":8.5,"output_throughput":883}`
+
+// ErrResultTable refuses a text for which [IsResultTable] is true.
+var ErrResultTable = usererr.New("this is a table of results with a row for each load, and such tables are not read").
+	Remedy("Write each row of one setup as a line of JSON into a file, like this, and give that file:").
+	Remedy("%s", resultLine).
+	Remedy("For a load in requests per second, write request_rate in place of max_concurrency.")
+
+// maxTableBytes limits the search for a table.
+const maxTableBytes = 64 << 10
+
+// These patterns match a heading in lower case, with spaces for its underscores.
+var (
+	latencyHeading = lazyregexp.New(`\b(ttft|tpot|itl|e2el?|lat|latency|first token|per output token|inter.token)\b|延迟|时延`)
+	loadHeading    = lazyregexp.New(
+		`\b(conc|concur\w*|clients|users|parallel|threads|streams|qps|rps|req/s|batch|bs|(req(uest)?|arrival) rate)\b|^rate\b|并发`)
+	// summaryHeading matches a statistic of the TTFT, of which a single request has only one value.
+	summaryHeading = lazyregexp.New(`\b(mean|avg|average|median|p\d\d)\b.*\b(ttft|first token)|` +
+		`\b(ttft|first token)\b.*\b(mean|avg|average|median|p\d\d)\b`)
+	throughputHeading = lazyregexp.New(`throughput|tput\b.*\b[tr]ps|吞吐`)
+	requestHeading    = lazyregexp.New(`\b(timestamp|arrival time|(start|end|created)( time| at)?$|req(uest)? ?id|^id$)`)
+)
+
+var (
+	cellSeparators = []*lazyregexp.Regexp{
+		lazyregexp.New(`[|│┃]`), lazyregexp.New(`\t`), lazyregexp.New(`;`), lazyregexp.New(`,`), lazyregexp.New(`  +`),
+	}
+	numberInCell = lazyregexp.New(`^\W{0,3}\d`)
+)
+
+// IsResultTable reports whether a text holds a table with a load and a latency, whose rows are runs and not requests. The
+// table may be CSV, Markdown or drawn for a terminal, and may have a column for each run instead.
+func IsResultTable(text []byte) bool {
+	return slices.ContainsFunc(tablesIn(text), func(rows [][]string) bool {
+		return listsRuns(rows) || listsRuns(transposed(rows))
+	})
+}
+
+// summarizesRuns is [IsResultTable] for a file that also reads as a log of timed requests. Only a heading can prove that wrong.
+func summarizesRuns(text []byte) bool {
+	return slices.ContainsFunc(tablesIn(text), func(rows [][]string) bool {
+		return listsRuns(rows) && slices.ContainsFunc(rows[0], summaryHeading.MatchString)
+	})
+}
+
+// tablesIn returns the runs of lines that some separator divides into equally many cells.
+func tablesIn(text []byte) (tables [][][]string) {
+	head := strings.ToLower(strings.ReplaceAll(string(text[:min(len(text), maxTableBytes)]), "_", " "))
+	lines := lists.Filter(strings.Split(head, "\n"), func(line string) bool {
+		isJSON := strings.HasPrefix(strings.TrimLeft(line, "[ \t"), "{")
+		isRule := strings.Trim(line, " \t\r-=+:|─━┃│┏┓┳┡┩╇├┤┼└┘┴┌┐┬") == ""
+		return !isJSON && !isRule
+	})
+
+	for _, separator := range cellSeparators {
+		var rows [][]string
+		for _, line := range append(lines, "") {
+			cells := separator.Split(strings.Trim(line, " \r"), -1)
+			if rows != nil && len(cells) != len(rows[0]) {
+				tables = append(tables, rows)
+				rows = nil
+			}
+
+			for i := range cells {
+				cells[i] = strings.Trim(cells[i], ` "*`)
+			}
+			if len(cells) > 1 {
+				rows = append(rows, cells)
+			}
+		}
+	}
+	return tables
+}
+
+func transposed(rows [][]string) [][]string {
+	columns := make([][]string, len(rows[0]))
+	for _, row := range rows {
+		for i, cell := range row {
+			columns[i] = append(columns[i], cell)
+		}
+	}
+	return columns
+}
+
+// listsRuns reports whether a table has headings for a load and a latency, above rows of figures that are no requests.
+// A request log names or times its requests, or has many at each load and no throughput.
+func listsRuns(rows [][]string) bool {
+	const maxRunsPerLoad = 10
+	firstRun := slices.IndexFunc(rows, func(row []string) bool { return slices.ContainsFunc(row, numberInCell.MatchString) })
+	if firstRun < 1 {
+		return false
+	}
+
+	var headings []string
+	for _, parts := range transposed(rows[:firstRun]) {
+		headings = append(headings, strings.TrimSpace(strings.Join(parts, " ")))
+	}
+	loadColumn := slices.IndexFunc(headings, loadHeading.MatchString)
+	if loadColumn < 0 || !slices.ContainsFunc(headings, latencyHeading.MatchString) {
+		return false
+	}
+
+	loads := transposed(rows[firstRun:])[loadColumn]
+	hasRequests := slices.ContainsFunc(headings, requestHeading.MatchString) ||
+		(len(loads) >= maxRunsPerLoad*countDistinct(loads) && !slices.ContainsFunc(headings, throughputHeading.MatchString))
+	return !hasRequests || slices.ContainsFunc(headings, summaryHeading.MatchString)
+}
