@@ -421,19 +421,38 @@ func ExplainShortfall(summary *metrics.Summary) {
 var SpreadAdvice = advice.On("trace.spread",
 	"If your lengths vary less, add --set trace.spread=0.3 (standard deviation ÷ mean; the default is 1).")
 
-// missesSLOInTail reports whether a run that is not saturated misses its SLO,
-// with a median TTFT below the limit and a p99 above it.
+// missesSLOInTail reports whether a run without a long queue misses its SLO in the tail of its TTFT, although its median
+// request is within every limit. Prompts of more equal length would not help a run whose typical request is too slow.
 func missesSLOInTail(s *metrics.Summary) bool {
-	if s.Goodput == nil || *cmp.Or(s.Saturation.State, new(false)) {
+	if s.Goodput == nil || s.Strain() >= metrics.Peaked || hasMedianOverLimit(s) {
 		return false
 	}
+
 	target := &s.Goodput.SLA
 	ttft := &s.Latencies.TTFT
 	if r := s.Objectives.Tightest(); r != nil && r.Missed() && r.Metric == "ttft" {
-		return ttft.Median < r.LimitMs && ttft.Max > r.LimitMs
+		return ttft.Max > r.LimitMs
 	}
-	limitMs := optional.Or(target.TTFTMs, math.Inf(1))
-	return s.LowestAttainment() < target.Share() && ttft.Median < limitMs && ttft.P99 > limitMs
+	return s.LowestAttainment() < target.Share() && ttft.P99 > optional.Or(target.TTFTMs, math.Inf(1))
+}
+
+// hasMedianOverLimit reports whether the median of any latency reaches a limit of the run's SLO on that latency.
+func hasMedianOverLimit(s *metrics.Summary) bool {
+	times := &s.Latencies
+	medianMsByMetric := map[string]float64{
+		"ttft": times.TTFT.Median, "tpot": times.TPOT.Median, "itl": times.ITL.Median, "e2e": times.E2E.Median,
+	}
+	reaches := func(metric string, limitMs *float64) bool {
+		return limitMs != nil && medianMsByMetric[metric] >= *limitMs
+	}
+
+	for _, r := range s.Objectives {
+		if reaches(r.Metric, &r.LimitMs) {
+			return true
+		}
+	}
+	target := &s.Goodput.SLA
+	return reaches("ttft", target.TTFTMs) || reaches("tpot", target.ITLMs) || reaches("e2e", target.E2EMs)
 }
 
 // hasBursts reports whether the gaps of a process vary more than those of a Poisson process.

@@ -165,20 +165,42 @@ func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
 	}
 }
 
-func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesItsTTFT(t *testing.T) {
-	for name, change := range map[string]func(*metrics.Summary){
-		"saturated":       func(s *metrics.Summary) { s.Saturation.State = new(true) },
-		"no TTFT bound":   func(s *metrics.Summary) { s.Goodput.SLA.TTFTMs = nil },
-		"the target held": func(s *metrics.Summary) { s.Goodput.SLA.Attain = new(0.9) },
+func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesInTheTailOfItsTTFT(t *testing.T) {
+	const medianMs = 40.0 // of TPOT, ITL and E2E
+	limitOn := func(metric string, limitMs float64) func(*metrics.Summary) {
+		return func(s *metrics.Summary) {
+			s.Objectives = metrics.ObjectiveResults{{Objective: metrics.Objective{Metric: metric, LimitMs: limitMs}}}
+		}
+	}
+
+	for name, c := range map[string]struct {
+		change   func(*metrics.Summary)
+		isBlamed bool
+	}{
+		"only the tail misses":    {change: func(*metrics.Summary) {}, isBlamed: true},
+		"the median TPOT holds":   {change: func(s *metrics.Summary) { s.Goodput.SLA.ITLMs = new(medianMs + 1) }, isBlamed: true},
+		"the median ITL holds":    {change: limitOn("itl", medianMs+1), isBlamed: true},
+		"the median TPOT misses":  {change: func(s *metrics.Summary) { s.Goodput.SLA.ITLMs = new(medianMs - 1) }},
+		"the median E2E misses":   {change: func(s *metrics.Summary) { s.Goodput.SLA.E2EMs = new(medianMs - 1) }},
+		"the median ITL misses":   {change: limitOn("itl", medianMs-1)},
+		"an objective for TPOT":   {change: limitOn("tpot", medianMs-1)},
+		"saturated":               {change: func(s *metrics.Summary) { s.Saturation.State = new(true) }},
+		"a period of long queues": {change: func(s *metrics.Summary) { s.PerBucket[0].WorstPeriod = &metrics.Period{ToMs: 9000} }},
+		"no TTFT bound":           {change: func(s *metrics.Summary) { s.Goodput.SLA.TTFTMs = nil }},
+		"the target held":         {change: func(s *metrics.Summary) { s.Goodput.SLA.Attain = new(0.9) }},
 	} {
 		s := &metrics.Summary{
-			Goodput:  &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
-			Measured: metrics.Measurement{Calls: 10, Good: 9},
+			Goodput:   &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
+			Measured:  metrics.Measurement{Calls: 10, Good: 9},
+			PerBucket: []metrics.BucketSummary{{Requests: 10}},
 		}
 		s.Latencies.TTFT = metrics.Distribution{Median: 1, P99: 200}
-		change(s)
+		s.Latencies.TPOT.Median = medianMs
+		s.Latencies.ITL.Median = medianMs
+		s.Latencies.E2E.Median = medianMs
+		c.change(s)
 
-		expect.Same(t, name, missesSLOInTail(s), false)
+		expect.Same(t, name, missesSLOInTail(s), c.isBlamed)
 	}
 }
 
