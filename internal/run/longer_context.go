@@ -73,10 +73,18 @@ func (s *service) fitContextAdvice(findings metrics.Findings, t trace.Trace) err
 		if f.Code == "clipped" {
 			callTokens = all.clippedTokens
 		}
+
+		// SGLang also shortens its context to what its KV cache holds, which extending the model's does not change.
+		exceedsModel := func(pool *Pool) bool {
+			modelTokens := s.plan.DefaultContext(pool)
+			isLonger := func(tokens int) bool { return tokens+contextMarginTokens > modelTokens }
+			return modelTokens > 0 && slices.ContainsFunc(callTokens, isLonger)
+		}
+
 		switch {
 		case slices.ContainsFunc(callTokens, func(tokens int) bool { return tokens <= contextTokens }):
 			findings[i] = slo.WithAdvice(f, remedy)
-		case slices.ContainsFunc(pools, func(pool *Pool) bool { return s.plan.DefaultContext(pool) > 0 }):
+		case slices.ContainsFunc(pools, exceedsModel):
 			findings[i] = slo.WithAdvice(f, s.plan.extendedContextAdvice(neededTokens))
 		default:
 			findings[i] = slo.WithAdvice(f, advice.Advice{})
