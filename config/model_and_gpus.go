@@ -128,15 +128,6 @@ func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) 
 
 func (p *pool) gpusPerInstance() int { return int(p.deployment().GPUs()) }
 
-// hasNoSpareGPUs reports whether [Config.checkOwnedGPUs] would reject one more instance in the largest pool.
-func (c *Config) hasNoSpareGPUs(pools []*pool) bool {
-	if c.userServers.ownedGPUs == 0 {
-		return false
-	}
-	used, largest := sumOverInstances(pools, (*pool).gpusPerInstance)
-	return used+int64(largest.gpusPerInstance()) > int64(c.userServers.ownedGPUs)
-}
-
 // checkOwnedGPUs rejects a fleet that needs more GPUs than the user has.
 func (c *Config) checkOwnedGPUs() error {
 	if c.userServers.ownedGPUs == 0 {

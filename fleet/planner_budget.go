@@ -3,7 +3,6 @@ package fleet
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -105,13 +104,12 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 
 // Findings warns if the budget cut the initial fleet or denied a proposal.
 func (b *gpuBudget) Findings() (findings metrics.Findings) {
-	raise := advice.On("cluster.scaling.planner.max_gpu_budget", "raise cluster.scaling.planner.max_gpu_budget")
 	if b.oversizedFleetGPUs > 0 {
-		findings.Add("policy_bounded", "The Planner cut the initial fleet of %d GPUs to its budget of %d%s.",
-			b.oversizedFleetGPUs, b.maxGPUs, raise.Tail())
+		findings.Add("policy_bounded", "The Planner cut the initial fleet of %d GPUs to its max_gpu_budget of %d.",
+			b.oversizedFleetGPUs, b.maxGPUs)
 	} else if b.maxDeniedGPUs > 0 {
-		findings.Add("policy_bounded", "The Planner wanted %d GPUs, but its budget is %d%s.",
-			b.maxDeniedGPUs, b.maxGPUs, raise.Tail())
+		findings.Add("policy_bounded", "The Planner wanted %d GPUs, but its max_gpu_budget is %d.",
+			b.maxDeniedGPUs, b.maxGPUs)
 	}
 	return findings
 }

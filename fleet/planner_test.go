@@ -56,7 +56,7 @@ func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
 			decode:  1,
 			queued:  100,
 			want:    "[3 1]",
-			finding: "policy_bounded*wanted 10 GPUs*budget is 8*max_gpu_budget",
+			finding: "policy_bounded*wanted 10 GPUs*max_gpu_budget is 8",
 		},
 		{
 			prefill: 4,

@@ -54,7 +54,7 @@ var remedies = map[Reason]any{
 	NoBucket:    "widen a bucket's range to cover their prompt lengths",
 	NeedsBlocks: advice.On(tunable.TensorParallel, "give an instance more KV cache, with more GPUs"),
 	NeedsBudget: "turn on chunked prefill, or raise the token budget",
-	QueueFull:   advice.On(tunable.Instances, "add instances, or raise the limit of the queue"),
+	QueueFull:   advice.SeeExplain,
 	TimeCap:     advice.On("limits.max_sim_time_ms", "raise limits.max_sim_time_ms"),
 	NoInstance:  "keep an instance working",
 
@@ -230,10 +230,9 @@ func (s *Summary) warnOfIdleBuckets() {
 			b.Utilisation < idleFraction*maxUtilization &&
 			s.Accounting.Offered >= minRequestsPerInstance*int64(len(s.PerInstance)) {
 			s.Findings.Add("idle_instances",
-				"Bucket %s, with %s, was busy for %s of the time and another for %s%s.",
+				"Bucket %s, with %s, was busy for %s of the time and another for %s.",
 				b.Name, human.Counted(b.Instances, "instance"),
-				human.Percent(b.Utilisation), human.Percent(maxUtilization),
-				advice.On("cluster.buckets", "move instances or the border between them").Tail())
+				human.Percent(b.Utilisation), human.Percent(maxUtilization))
 		}
 	}
 }

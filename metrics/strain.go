@@ -162,7 +162,8 @@ func (s *Summary) unsustainableRateFindings() (findings Findings) {
 	return findings
 }
 
-// overloadRemedy says what to do about a long queue. isImbalanced means that the router left instances underused.
+// overloadRemedy says what to do about a long queue, if the run shows its cause. isImbalanced means that the router left
+// instances underused.
 func (s *Summary) overloadRemedy(isImbalanced bool) advice.Advice {
 	switch {
 	case s.AdapterWait.explainsQueue():
@@ -170,11 +171,11 @@ func (s *Summary) overloadRemedy(isImbalanced bool) advice.Advice {
 	case s.Scaling.hasOscillatingPool():
 		return advice.On("cluster.scaling", "keep the autoscaler from shrinking the pool so far")
 	case isImbalanced:
-		return advice.On(tunable.Router, "try another router before you add instances, because this one left some underused")
+		return advice.On(tunable.Router, "try another router, because this one left some underused")
 	case s.LatencyModel == Measured:
-		return advice.MoreInstancesOrLessLoad
+		return advice.On("", "lower the load")
 	}
-	return advice.MoreInstances
+	return advice.SeeExplain
 }
 
 // queueFindings describes a standing queue. Only explain can tell which change to a simulated fleet would shorten it.
@@ -187,7 +188,7 @@ func (s *Summary) queueFindings() (findings Findings) {
 			"The load is too high for the concurrency limit of %s: on average, arrivals wait there for %s and then run for %s.",
 			human.Count(float64(*s.Load.Concurrency)), human.Duration(s.Queue.WaitMs), human.Duration(s.Queue.ServiceMs))
 	case s.LatencyModel == Measured:
-		findings.Add("overload", "%s%s.", s.Queue.reason(), advice.On("", "lower the load").Tail())
+		findings.Add("overload", "%s%s.", s.Queue.reason(), s.overloadRemedy(false).Tail())
 	default:
 		findings.Add("overload", "%v", s.Queue)
 	}

@@ -27,7 +27,7 @@ func strainCases() map[string]strainCase {
 		"":                             {func(s *Summary) { s.SetLoad(&Load{SpanS: 9}) }, KeptUp},
 		"100 requests arrived at once": {period(0), Batched},
 		"from 0 to 9 s":                {period(9000), Peaked},
-		"because it is full. Add": {func(s *Summary) {
+		"because it is full. To find a remedy": {func(s *Summary) {
 			period(9000)(s)
 			s.SetSaturated("it is full", 0.1)
 		}, FellBehind},

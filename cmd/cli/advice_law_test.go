@@ -39,7 +39,7 @@ func TestFollowingAdviceHelps(t *testing.T) {
 	expect.NoError(t, err)
 	random := rand.New(rand.NewPCG(seed, 0))
 
-	commands := append(parseAdviceCommands(commandsWithAdvice), commandWithIdleBucket())
+	commands := parseAdviceCommands(commandsWithAdvice)
 	for range numDrawnCommands {
 		commands = append(commands, drawAdviceCommand(random))
 	}
@@ -82,6 +82,7 @@ var commandsWithAdvice = []string{
 	"simulate agents.jsonl --model qwen3-8b --gpu h100 --instances 2 --concurrency 48",
 	"simulate agents.jsonl --model qwen3-8b --gpu h100 --concurrency 4 --duration 20s",
 	"sweep agents.jsonl --model qwen3-8b --gpu a100 --rate 0.5,1 --slo p99_itl<=100ms --jobs 1",
+	"sweep agents.jsonl --model qwen3-30b-a3b --gpu h100 --instances 2 --router kv_router --rate 1,2 --slo ttft<=3s --jobs 1",
 	"simulate --model qwen3-8b --gpu h100 --instances 4 --isl 4000 --osl 50 --set trace.shared_prefix=3500 --num-prompts 200 --concurrency 16 --router llm_d",
 	"simulate mooncake.jsonl.gz --model qwen3-8b --gpu a100 --instances 6 --router prefix_affinity --max-model-len 40960 --limit 200",
 	"simulate --model qwen3-8b --gpu 4090 --engine sglang --prefill-instances 2 --decode-instances 1 --input 8000 --output 200 --duration 5m --rate 1.145",
@@ -91,11 +92,6 @@ var commandsWithAdvice = []string{
 	"simulate chat.jsonl --model qwen3-8b --gpu h100 --users 12 --duration 40s",
 	"simulate --model qwen3-8b --gpu h100 --input 1000 --output 100 --cached 80% --rate 2 --duration 3m",
 	"simulate --model qwen3-8b --gpu h100 --input 1000 --output 100 --cached 80% --rate 2 --duration 3m --limit 500",
-}
-
-func commandWithIdleBucket() adviceCommand {
-	command := adviceCommand{words: []string{"simulate"}, buckets: &bucketPair{border: 1500, numShort: 1, numLong: 1}}
-	return command.with("--model qwen3-8b --gpu h100 --isl 2000 --osl 100 --num-prompts 100 --concurrency 8")
 }
 
 var benchmarksWithRemedies = []string{
@@ -122,7 +118,6 @@ type adviceEdit struct {
 }
 
 var adviceEdits = []adviceEdit{
-	{code: "overload", words: `\. Add instances\.$`, goal: easesFinding, apply: doubleInstances},
 	{code: "load_not_reached|short_window", words: `(\. L|, l)eave out --limit or --num-prompts\.$`, apply: leaveOutLimit},
 	{code: "not_steady", words: `, and leave out --limit`, apply: leaveOutLimit},
 	{code: "load_not_reached", words: `use --users \d+ in place of --concurrency`, apply: leaveOutConcurrency},
@@ -132,10 +127,10 @@ var adviceEdits = []adviceEdit{
 	{code: "overload", words: `Try another router`, goal: easesFinding, apply: balanceLoad},
 	{code: "idle_instances", words: `Check the router`, goal: doesNoHarm, apply: balanceLoad},
 	{code: "idle_instances", words: `Raise cluster.router.prefix_k`, apply: hashMoreBlocks},
-	{code: "idle_instances", words: `Bucket (\w+),.*Move instances or the border`, goal: doesNoHarm, apply: moveBorder},
 
+	{code: "overload|rejected", words: `use reprise explain\.$`}, // it names no remedy
 	{code: "load_not_reached", words: `Use a (longer trace|trace whose)`},
-	{code: "rejected", words: `Servers that extend the model's context`},
+	{code: "rejected|clipped", words: `Servers that extend the model's context`},
 	{code: "assumed_link", words: `your network's bandwidth`},
 	{code: "tight_memory", words: `start-up log`},
 	{code: "long_prompts", words: `If your lengths vary less|give them a class`},
@@ -165,15 +160,6 @@ func runForAtLeast(c *adviceCommand, match []string) { c.flags["--duration"] = m
 
 func leaveOutConcurrency(c *adviceCommand, _ []string) { delete(c.flags, "--concurrency") }
 
-// moveBorder gives the idle bucket, which the match names, more of the prompts.
-func moveBorder(c *adviceCommand, match []string) {
-	if match[1] == "short" {
-		c.buckets.border *= 2
-	} else {
-		c.buckets.border /= 2
-	}
-}
-
 func leaveOutLimit(c *adviceCommand, _ []string) {
 	delete(c.flags, "--limit")
 	delete(c.flags, "--num-prompts")
@@ -184,7 +170,7 @@ var (
 	asideOrAlternative = regexp.MustCompile(`( \(|, or ).*`)
 	pastableFlag       = regexp.MustCompile(`--[a-z-]+ \d[\w.]*|--set [\w.]+=[\w.]+`)
 
-	raisesSetting = regexp.MustCompile(`(?i)^(raise|add instances)`)
+	raisesSetting = regexp.MustCompile(`(?i)^raise`)
 	lowersSetting = regexp.MustCompile(`(?i)^(lower|shorten|add --max-model-len)`)
 )
 
@@ -356,11 +342,23 @@ func faultAfterAdvice(followed metrics.Finding, goal adviceGoal, before, after a
 	remaining := slices.IndexFunc(after.warnings, func(f metrics.Finding) bool { return f.Code == followed.Code })
 	isEased := after.e2eMs() <= 0.8*before.e2eMs() || after.throughput() >= 1.25*before.throughput()
 	// A longer run can reveal an overload, about which the next screen then gives advice.
-	revealsOverload := after.warnings.Has("overload") && !before.warnings.Has("overload")
+	revealsOverload := after.hasOverloadInTrialOf(followed) && !before.hasOverloadInTrialOf(followed)
 	if remaining < 0 || (goal == easesFinding && isEased) || revealsOverload {
 		return ""
 	}
 	return fmt.Sprintf("still says: %s\n  and %s", after.warnings[remaining].Text, figures)
+}
+
+// trialLabel matches the words with which a finding of a sweep names its first trial.
+var trialLabel = regexp.MustCompile(`^(At|With|On) [^:(]*[^:( ]`)
+
+// hasOverloadInTrialOf reports whether the run that a finding is about has the finding overload too.
+func (o adviceOutcome) hasOverloadInTrialOf(finding metrics.Finding) bool {
+	trial := trialLabel.FindString(finding.Text)
+	return slices.ContainsFunc(o.warnings, func(f metrics.Finding) bool {
+		overloadedTrial := trialLabel.FindString(f.Text)
+		return f.Code == "overload" && (trial == "" || overloadedTrial == "" || overloadedTrial == trial)
+	})
 }
 
 func areOpposite(a, b string) bool {

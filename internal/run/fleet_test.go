@@ -37,7 +37,7 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 		{size: 3, wanted: -1, want: -1, finding: ""},
 		{size: 3, wanted: 5, want: 5, finding: ""},
 		{size: 8, wanted: 7, want: 5, finding: ""},
-		{size: 3, wanted: 6, want: 5, finding: "more than 5 instances in 1 of 1 decisions"},
+		{size: 3, wanted: 6, want: 5, finding: "more than the 5 instances of cluster.scaling.max in 1 of 1 decisions"},
 	} {
 		b := withBounds(constantScaler(c.wanted), pool).(*boundedPolicy)
 		targets := []int{c.size}

@@ -3,7 +3,6 @@ package run
 import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/monitoring/kube"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -69,9 +68,8 @@ func (b *boundedPolicy) Findings() (findings metrics.Findings) {
 	}
 	if b.cappedTicks > 0 {
 		findings.Add("policy_bounded",
-			"The policy %s wanted more than %d instances in %s of %s decisions and did not get them%s.",
-			b.name, b.maxInstances, human.Count(float64(b.cappedTicks)), human.Count(float64(b.ticks)),
-			advice.On("cluster.scaling.max", "raise cluster.scaling.max").Tail())
+			"The policy %s wanted more than the %d instances of cluster.scaling.max in %s of %s decisions, and did not get them.",
+			b.name, b.maxInstances, human.Count(float64(b.cappedTicks)), human.Count(float64(b.ticks)))
 	}
 	return findings
 }

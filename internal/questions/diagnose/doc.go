@@ -16,6 +16,7 @@
 //	repair      lowers limits until a real server would start, or drops the candidate (changes.go)
 //	trials      simulate the unchanged run and each change on the same trace, on all cores (changes.go)
 //	            and then, one by one, lower minimums and another trigger for an autoscaler (autoscaler.go)
+//	            a pass on generated traffic that the user has shortened must hold in a longer run (longer_run.go)
 //	pairs       combine the best changes, but only if none meets the target by itself (pairs.go)
 //
 // If no call missed, nothing is tried. A replay, a log, a run with a policy program and a run without its

@@ -119,7 +119,7 @@ func (d *Diagnosis) Limits() *Limits {
 	case misses.Load, misses.Burst:
 		limits.Text = "The bottleneck is the load: requests slow each other down."
 		if i := slices.IndexFunc(d.Simulated.Findings, slo.DescribesStrain); i >= 0 {
-			limits.Text = d.Simulated.Findings[i].Text
+			limits.Text = withoutUntriedRemedies(d.Simulated.Findings)[i].Text
 		}
 	default:
 		limits.Text = "Requests were slow mostly because " + d.Causes[0].Text + "."

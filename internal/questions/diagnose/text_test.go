@@ -190,22 +190,21 @@ func TestACommandThatDoesNotFitItsLineGetsItsOwn(t *testing.T) {
 	}
 }
 
-func TestRequestsThatMissAloneGetNoAdviceToAddInstances(t *testing.T) {
-	for cause, want := range map[misses.Cause]string{
-		misses.Alone: "! It is swamped. [overload]",
-		misses.Load:  "! It is swamped: add instances. [overload]",
-	} {
-		d := halfMissed()
-		d.Causes = []misses.Reason{{Cause: cause}}
-		d.Findings.Add("overload", "It is swamped: %s.", advice.On(tunable.Instances, "add instances"))
-		d.Findings.Add("overload", "It is uneven: %s.", advice.On(tunable.Router, "try a router"))
+func TestTheSimulatedChangesReplaceTheAdviceOnAQueue(t *testing.T) {
+	var findings metrics.Findings
+	findings.Add("overload", "It is swamped%s.", advice.SeeExplain.Tail())
+	findings.Add("overload", "An older run was swamped: %s.", advice.On(tunable.Instances, "add instances"))
+	findings.Add("rejected", "The queue was full%s.", advice.SeeExplain.Tail())
+	findings.Add("rejected", "They are long: %s.", advice.On(tunable.MaxModelLen, "raise the context"))
 
-		var text strings.Builder
-		mustSucceed(t, d.WriteText(&text))
-
-		expect.Says(t, cause, text.String(), want+"*try a router")
-		expect.Says(t, "the JSON's finding", d.Findings[0].Text, "add instances")
+	var texts []string
+	for _, f := range withoutUntriedRemedies(findings) {
+		texts = append(texts, f.Text)
 	}
+
+	expect.Equal(t, "the findings", texts,
+		[]string{"It is swamped.", "An older run was swamped.", "The queue was full.", "They are long: raise the context."})
+	expect.Says(t, "the run's own", findings[0].Text, "reprise explain")
 }
 
 func TestPairsCombineTheRemediesAndTheFourBestChanges(t *testing.T) {

@@ -29,7 +29,7 @@ func (s *Study) beginShortfall(sel *search.Selection, closest *search.Outcome, a
 
 	verdict := answer.Recommendation
 	verdict.Comparisons = sel.Comparisons()
-	verdict.Findings = slo.FitAdvice(answer.Findings, false)
+	verdict.Findings = slices.Clone(answer.Findings)
 	s.verdict = &verdict
 	if s.RuledOut != nil {
 		s.RuledOut(s.verdict)

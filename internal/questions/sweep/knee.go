@@ -3,6 +3,7 @@ package sweep
 import (
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/advice"
@@ -145,6 +146,9 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 	}
 	if r.Unreached {
 		findings.Join(Shortfall(r.Trial)...)
+	}
+	if r.Unreached && r.Purpose == study.Given && !r.Meets(target) { // a long queue may be why its tasks take so long
+		findings.Join(lists.Filter(r.Findings().Of(metrics.Caution), slo.DescribesStrain)...)
 	}
 	if r.Purpose != study.Given {
 		findings.Join(r.WarnOfCutOff(target, "this load")...)

@@ -276,7 +276,7 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 		sweep.Points = pointsOf(&sweep.Rows, false)
 	}
 
-	sweep.Findings = slo.FitAdvice(groupFindings(&sweep.Rows), true)
+	sweep.Findings = groupFindings(&sweep.Rows)
 	if i := slices.IndexFunc(rows, func(r study.Row) bool { return hasIdleSlots(axes, &r) }); i >= 0 {
 		sweep.Findings.AddAtMost(metrics.Caution, "load_not_reached",
 			"No arrival waited at the concurrency limit of %d, so that limit did not set the load. To reach it, leave out --rate.",

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -139,11 +138,7 @@ func (r *Run) Findings() (findings metrics.Findings) {
 
 func (r *Run) olderFindings() (findings metrics.Findings) {
 	if r.Summary.Get(summarykey.Saturated).Bool() {
-		remedy := advice.MoreInstances
-		if r.IsLive() {
-			remedy = advice.MoreInstancesOrLessLoad
-		}
-		findings.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace%s.", remedy.Tail())
+		findings.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace.")
 	}
 	if r.Setting("metrics.warm_up").IsObject() || r.Setting("metrics.window_s").Num > 0 {
 		findings.Add("window_ignored",

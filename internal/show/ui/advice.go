@@ -110,7 +110,8 @@ func (f formField) valueLabel(value string) string {
 // renderFinding shows a finding about a setup, with a button for its advice or else for the setting that it concerns.
 func (cf *checkedForm) renderFinding(setupLetter, cssClass string, finding metrics.Finding) g.Node {
 	adviceToCut := finding.Advice
-	if slo.DescribesStrain(finding) || finding.Code == "idle_instances" { // their advice names no flag
+	namesNoFlag := slo.DescribesStrain(finding) || finding.Code == "idle_instances"
+	if namesNoFlag && finding.Advice.Clause() != advice.SeeExplain {
 		adviceToCut = advice.Advice{}
 	}
 

@@ -10,7 +10,6 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
-	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -110,11 +109,6 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 		basis = "Simulated for " + model + " with " + fitted[0].name + ", the speed that you measured."
 	}
 
-	// The sentence that opens the command's screen comes first, once the command has ended.
-	missed := func(advice string) g.Node {
-		return headlineText(fleet+" misses the SLO at "+load, human.Join(" ", setup.headline, advice, basis))
-	}
-
 	switch {
 	case setup.meetsSLO():
 	case setup.lacksVerdict():
@@ -122,16 +116,10 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	case form.isBatch():
 		return headlineText("No setup here can "+form.goalText(), "Each setup says how long it takes. "+basis)
 	case len(setups) > 1:
-		return headlineText("No setup here meets the SLO at "+load,
-			"Add GPUs or replicas, or let Reprise find the cheapest fleet that does.")
-	case setup.knee != nil && setup.knee.LacksAdapterSlots:
-		return missed(human.Sentence(objective.AdapterSlotsAdvice))
-	case setup.knee != nil && setup.knee.Meets != nil:
-		return missed("Add replicas, or let Reprise find the cheapest fleet.")
-	case setup.knee != nil && setup.knee.Fails != nil:
-		return missed("Relax the SLO, or give a replica more or faster GPUs.")
-	default:
-		return missed("")
+		return headlineText("No setup here meets the SLO at "+load, searchAdvice)
+	default: // the sentence that opens the command's screen comes first, once the command has ended
+		return headlineText(fleet+" misses the SLO at "+load,
+			human.Join(" ", setup.headline, setup.adviceOnMiss(form), basis))
 	}
 
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -22,19 +23,7 @@ func idleRemedies(metric string, idle *Outcome) string {
 	pools := idle.Pools()
 	drafts := pools[len(pools)-1].Engine.Speculative
 	speculates := drafts != nil && drafts.NumTokens > 0
-
-	decodingRemedies := "faster GPUs, a smaller or more quantized model, or speculative decoding"
-	if speculates || metric == "itl" {
-		decodingRemedies = "faster GPUs, or a smaller or more quantized model"
-	}
-
-	switch metric {
-	case "ttft":
-		return "faster GPUs, a smaller model, or shorter or cached prompts"
-	case "e2e":
-		return "shorter answers or prompts, " + decodingRemedies
-	}
-	return decodingRemedies
+	return advice.ForIdleServer(metric, speculates)
 }
 
 // explainByIdleRun adds a finding to an answer without a fleet, if even idle servers miss the target.
