@@ -75,6 +75,12 @@ func mainWithAdvice() {
 				advice.leftOut = "needs the fit before it"
 			}
 		}
+		if dir, isExplain := strings.CutPrefix(advice.line, "reprise explain "); isExplain {
+			dir = strings.Fields(dir)[0]
+			if !pathExists(dir) && strings.Contains(stderr.String(), " --out "+dir+"\n") {
+				advice.leftOut = "needs the run before it"
+			}
+		}
 
 		log, _ := os.ReadFile(file) // the first command finds none
 		outcome := "advice run [" + advice.shape + "]"

@@ -40,7 +40,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		root.SetOut(jsonOutput)
 	}
 
-	cmd, err := root.ExecuteContextC(context.Background())
+	cmd, err := root.ExecuteContextC(context.WithValue(context.Background(), argsKey{}, args))
 	err = explainError(cmd, args, err)
 
 	var correctedLine *commandLine
@@ -63,6 +63,15 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		_ = printJSON(stdout, failure) // the error is already on standard error
 	}
 	return code
+}
+
+// argsKey is the key of the program's arguments in the context of a command.
+type argsKey struct{}
+
+// argsOfProcess returns the arguments as they were typed, which the parsed flags no longer show.
+func argsOfProcess(cmd *cobra.Command) []string {
+	args, _ := cmd.Context().Value(argsKey{}).([]string)
+	return args
 }
 
 // newRootForArgs returns the commands, ready to execute a command line and to word its mistakes.
