@@ -30,6 +30,8 @@ const MaxMargin = 1.0
 type MeasuredSlowdown struct {
 	OfMetrics bool    `json:"of_metrics"` // false for a request log
 	TPOTRatio float64 `json:"tpot_ratio"` // the measured TPOT of today's fleet, divided by the simulated one
+	// OfEarlierSearch reports that the slowdown is taken from the search that has written the configuration.
+	OfEarlierSearch bool `json:"of_earlier_search,omitempty"`
 	// AssumedGPU is the GPU type that was taken for today's, if the question names several.
 	AssumedGPU string `json:"assumed_gpu,omitempty"`
 	// Margin covers the factor of a fit to the measurements, in whole percent. It is nil if the fit was refused.
@@ -43,6 +45,8 @@ type MeasuredSlowdown struct {
 	Fleet *Fleet `json:"fleet,omitempty"`
 	// Changes holds, by axis, the values in which Fleet differs from the best fleet.
 	Changes map[string]string `json:"changes,omitempty"`
+	// ByChance is for Fleet what [Sensitivity].SlowerByChance is for that fleet.
+	ByChance bool `json:"by_chance,omitempty"`
 }
 
 // FitRefused is the [MeasuredSlowdown].Doubt of measurements to which no correction could be fitted.

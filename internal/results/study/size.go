@@ -26,6 +26,8 @@ type Smallest struct {
 	Server
 	// Given reports that the layout is the user's, and was not searched for.
 	Given bool `json:"given_layout,omitempty"`
+	// WeightsNote is as in [Fleet].
+	WeightsNote string `json:"weights_note,omitempty"`
 	// Quantized holds the smallest instance for each format of [ModelSize].Quantized.
 	Quantized map[string]Instance `json:"quantized,omitempty"`
 
