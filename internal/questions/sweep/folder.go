@@ -48,22 +48,39 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, usererr.New("--out must be a folder, but %s is a file", dir).Remedy("Choose another --out.")
 	}
-	if f.hasFile(rundir.InfoFile) {
-		return nil, usererr.New("the folder %s already holds a run", dir).Remedy("Choose another --out.")
+	if err := f.checkNoOtherResult(); err != nil {
+		return nil, err
 	}
 
 	// Without a folder of trials, even files with this command's names come from elsewhere.
-	foreign := []string{f.otherSummaryFile()}
 	if !f.hasFile(study.TrialsDir) {
-		foreign = append(foreign, names...)
-	}
-	for _, name := range foreign {
-		if f.hasFile(name) && !overwrite {
-			return nil, usererr.New("%s already exists, and was not written by this command", f.path(name)).
-				Remedy("Choose another --out, or add --overwrite.")
+		if err := f.checkAbsent(names...); err != nil {
+			return nil, err
 		}
 	}
 	return f, f.checkUnedited()
+}
+
+// checkNoOtherResult refuses a folder that holds the result of another command. That command may finish at any time before
+// this one writes its files. f may be nil.
+func (f *Folder) checkNoOtherResult() error {
+	if f == nil {
+		return nil
+	}
+	if f.hasFile(rundir.InfoFile) {
+		return usererr.New("the folder %s already holds a run", f.Dir).Remedy("Choose another --out.")
+	}
+	return f.checkAbsent(f.otherSummaryFile())
+}
+
+// checkAbsent refuses a folder that has one of some files, unless it is to be overwritten.
+func (f *Folder) checkAbsent(names ...string) error {
+	i := slices.IndexFunc(names, f.hasFile)
+	if i < 0 || f.store.Overwrite {
+		return nil
+	}
+	return usererr.New("%s already exists, and was not written by this command", f.path(names[i])).
+		Remedy("Choose another --out, or add --overwrite.")
 }
 
 // otherSummaryFile returns the name of the recommendation's summary file for a sweep, and the reverse.
@@ -100,6 +117,10 @@ func (f *Folder) Create() error {
 // Write replaces the command's files. Files without content are removed, unless the user has edited them. The summary
 // file is missing until the others are written, so that a mix of two results cannot pass for a complete one.
 func (f *Folder) Write(content map[string][]byte) error {
+	if err := f.checkNoOtherResult(); err != nil {
+		return err
+	}
+
 	writers := map[string]func(io.Writer) error{}
 	for name, text := range content {
 		if text != nil {
@@ -115,6 +136,10 @@ func (f *Folder) Write(content map[string][]byte) error {
 
 // WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.
 func (f *Folder) WriteSweep(s *study.Sweep, best TrialFiles) error {
+	if err := f.checkNoOtherResult(); err != nil {
+		return err
+	}
+
 	writers := map[string]func(io.Writer) error{
 		study.ResultsFile: s.Rows.WriteCSV,
 		study.SweepFile:   s.WriteJSON,

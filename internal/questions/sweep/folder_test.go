@@ -143,3 +143,25 @@ func TestFilesFromBeforeTheChecksumsAreKeptIfTheyDiffer(t *testing.T) {
 	expect.NoError(t, f.Write(answerWith("new")))
 	expect.Same(t, "nothing to keep", len(f.Kept), 0)
 }
+
+func TestOfTwoCommandsThatShareAFolderTheLaterOneWritesNothing(t *testing.T) {
+	for _, sweepIsFirst := range []bool{true, false} {
+		dir := t.TempDir()
+		ofSweep := createFolder(t, dir, SweepFiles, false)
+		ofRecommend := createFolder(t, dir, RecommendFiles, false)
+		writeFirst := func() error { return ofSweep.WriteSweep(&study.Sweep{}, TrialFiles{}) }
+		writeSecond := func() error { return ofRecommend.Write(answerWith("answer")) }
+		if !sweepIsFirst {
+			writeFirst, writeSecond = writeSecond, writeFirst
+		}
+		expect.NoError(t, writeFirst())
+		results := textIn(dir, study.ResultsFile)
+
+		err := writeSecond()
+
+		expect.Says(t, sweepIsFirst, err, "already exists")
+		expect.Equal(t, "results.csv", textIn(dir, study.ResultsFile), results)
+		expect.Equal(t, "has sweep.json", ofSweep.hasFile(study.SweepFile), sweepIsFirst)
+		expect.Equal(t, "has config.yaml", ofSweep.hasFile(study.ConfigFile), !sweepIsFirst)
+	}
+}
