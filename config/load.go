@@ -99,6 +99,7 @@ func readSources(sources Sources) (*Config, error) {
 		return origin.Dir
 	})
 	cfg.recordPricedGPUs()
+	cfg.recordSourceFile(sources.File)
 
 	if len(sources.Trace) > 0 {
 		cfg.keyTracker.Give("--trace", "trace.path", sources.Trace)

@@ -309,6 +309,8 @@ func compareWithToday(best, today *study.Fleet) string {
 		return "Your log contradicts the simulation of today's fleet"
 	case today.Unscaled:
 		return "Today's fleet ran without its autoscaler, and is not judged"
+	case !priced && hasOtherGPUs(today, best):
+		return "Today's fleet has another GPU type, so the two can be compared only with a price for each"
 	case after < before:
 		saving := fmt.Sprintf("That saves %s (%s) against today's fleet", format(before-after), roundedPercent(1-after/before))
 		if priced {

@@ -90,8 +90,11 @@ func withTodaysValue(axis keys.Axis, label string) keys.Axis {
 	return axis
 }
 
-func (s *Scope) todaysLayout(section string) parallelLayout {
-	settings := PoolSettings(s.Fixed, section)
+func (s *Scope) todaysLayout(section string) parallelLayout { return layoutOfPool(s.Fixed, section) }
+
+// layoutOfPool returns the layout that a configuration states for the pool in a section.
+func layoutOfPool(b *config.Base, section string) parallelLayout {
+	settings := PoolSettings(b, section)
 	size := func(key string) int {
 		n := 1
 		_ = json.Unmarshal(settings[key], &n) // an unset size stays 1
@@ -173,13 +176,18 @@ func (s *Scope) checkPodsFit(pools []*run.Pool) error {
 	return nil
 }
 
-// AsDeployed returns today's configuration: the user's servers as their command or files start them, without the flags
-// that constrain the search. A GPU type that a deployment's files name replaces the first of the types to be searched.
+// AsDeployed returns today's configuration: the user's servers as their command, their files or their run have them, without
+// the flags that constrain the search.
+// A GPU type that these name replaces the first of the types to be searched.
 func (s *Scope) AsDeployed() (*config.Base, error) {
 	b, err := s.Base.AsDeployed()
+	if err == nil {
+		b, err = b.WithFleetOfFile()
+	}
 	if err != nil {
 		return nil, err
 	}
+
 	if !IsRoofline(b) {
 		return b, s.checkMeasuredLayout(b)
 	}
