@@ -3,6 +3,7 @@ package recommend
 import (
 	"context"
 	"math"
+	"path/filepath"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
@@ -33,10 +34,13 @@ type speedComparison struct {
 //
 // A question may name several GPU types without saying which is today's, and a log of a slower type would pass for slow
 // servers. So the type counts that leaves the least slowdown, among those that are fast enough for the measurements.
-func measureSlowdown(ctx context.Context, sp *space.Space) (*study.MeasuredSlowdown, error) {
-	scope := sp.Scope()
-	if !mayHaveMeasuredToday(scope.Base) || scope.Base.Written().Latency.Path != "" {
+func (s *Study) measureSlowdown(ctx context.Context) (*study.MeasuredSlowdown, error) {
+	scope := s.space.Scope()
+	if scope.Base.Written().Latency.Path != "" {
 		return nil, nil
+	}
+	if !mayHaveMeasuredToday(scope.Base) {
+		return earlierSlowdown(scope.Base), nil
 	}
 
 	compare := compareLog
@@ -47,7 +51,7 @@ func measureSlowdown(ctx context.Context, sp *space.Space) (*study.MeasuredSlowd
 
 	var nearest *speedComparison
 	var comparedGPUs []string
-	for _, base := range withEachNamedGPU(sp) {
+	for _, base := range withEachNamedGPU(s.space) {
 		comparison, err := compare(ctx, scope.WithBase(base))
 		if err != nil {
 			return nil, err
@@ -73,8 +77,44 @@ func measureSlowdown(ctx context.Context, sp *space.Space) (*study.MeasuredSlowd
 	if len(comparedGPUs) > 1 {
 		slowdown.AssumedGPU = nearest.gpu
 	}
-	outcome, err := nearest.fit(ctx)
-	return withFit(slowdown, outcome, err), ctx.Err()
+	fit := s.fitOnce(ctx, nearest)
+	return withFit(slowdown, fit.outcome, fit.err), ctx.Err()
+}
+
+// speedFit is the result of [speedComparison].fit.
+type speedFit struct {
+	outcome *fitting.Outcome
+	err     error
+}
+
+// fitOnce returns the fit of a comparison. A fit takes all measurements, whatever the limits and the other GPU types of a
+// search are, so it also serves the searches that follow a [rejection].
+func (s *Study) fitOnce(ctx context.Context, comparison *speedComparison) speedFit {
+	fit, isKnown := s.fitsByGPU[comparison.gpu]
+	if !isKnown {
+		fit.outcome, fit.err = comparison.fit(ctx)
+		s.fitsByGPU[comparison.gpu] = fit
+	}
+	return fit
+}
+
+// earlierSlowdown returns the slowdown that was the margin of the search that has chosen a configuration's fleet, or nil.
+// The configuration lacks the fleet that was measured, so only the folder of that search still knows it.
+func earlierSlowdown(b *config.Base) *study.MeasuredSlowdown {
+	dir := b.FolderOfChosenFleet()
+	if dir == "" {
+		return nil
+	}
+
+	var earlier study.Recommendation
+	err := study.Read(filepath.Join(dir, study.RecommendationFile), study.RecommendationSchema, &earlier)
+	slowdown := earlier.MeasuredSlowdown
+	if err != nil || slowdown == nil || slowdown.Margin == nil || !slowdown.IsCovered() { // a sweep has no such file
+		return nil
+	}
+
+	slowdown.OfEarlierSearch = true
+	return slowdown
 }
 
 // withEachNamedGPU returns the user's configuration, and then the same with each other GPU type that the search tries or

@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -63,10 +64,18 @@ func TestOnlyALogOfTodaysFleetWithItsOwnTPOTRaisesTheMargin(t *testing.T) {
 
 // studyOfFile asks about a file that names a log beside a fleet of L40S, with some of its values replaced.
 func studyOfFile(t *testing.T, log string, set ...string) *Study {
+	return studyOfFleetFile(t, writeFleetFile(t, "today.yaml", log), log, set...)
+}
+
+func writeFleetFile(t *testing.T, name, log string) (file string) {
 	text := fmt.Sprintf("trace: {path: [%q]}\nlatency: {gpu: l40s, model_name: llama-3.1-8b}\n"+
 		"cluster: {num_instances: 1}\nsla: {ttft_ms: 2000, tpot_ms: 40}\n", log)
-	file := filepath.Join(t.TempDir(), "today.yaml")
+	file = filepath.Join(t.TempDir(), name)
 	expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
+	return file
+}
+
+func studyOfFleetFile(t *testing.T, file, log string, set ...string) *Study {
 	base, err := config.LoadBase(config.Sources{File: file, Set: set})
 	expect.NoError(t, err)
 
@@ -88,7 +97,7 @@ func TestALogOfAnotherGPUOrModelShowsNoSlowerServers(t *testing.T) {
 	for _, gpu := range []string{"a100", "l4"} {
 		s := studyOfFile(t, slower, "latency.gpu="+gpu)
 		expect.Equal(t, gpu+": margin", s.Margin, onOwnGPU.Margin)
-		expect.Equal(t, gpu+": today's GPU", s.defaultMargin.slowdown.AssumedGPU, "l40s")
+		expect.Equal(t, gpu+": a guess beside the file's GPU", s.defaultMargin.slowdown.AssumedGPU, "")
 	}
 
 	named := mustPrepareStudy(t, questionArgs{
@@ -100,6 +109,7 @@ func TestALogOfAnotherGPUOrModelShowsNoSlowerServers(t *testing.T) {
 	})
 	expect.NoError(t, named.chooseMargin(t.Context()))
 	expect.Equal(t, "today's GPU is named second", named.Margin, onOwnGPU.Margin)
+	expect.Equal(t, "the guess", named.defaultMargin.slowdown.AssumedGPU, "l40s")
 }
 
 func TestALogProvesNothingForAnotherGPUOrModel(t *testing.T) {
@@ -111,4 +121,39 @@ func TestALogProvesNothingForAnotherGPUOrModel(t *testing.T) {
 	expect.Equal(t, "the same GPU again", isProven("latency.gpu=L40S"), true)
 	expect.Equal(t, "another GPU", isProven("latency.gpu=a100"), false)
 	expect.Equal(t, "another model", isProven("latency.model_name=qwen3-8b"), false)
+}
+
+func TestTheSpeedOfEachGPUIsFittedOnce(t *testing.T) {
+	s := mustPrepareStudy(t, steadyQuestion(t))
+	numFits := 0
+	countFit := func(context.Context) (*fitting.Outcome, error) {
+		numFits++
+		return &fitting.Outcome{}, nil
+	}
+
+	for _, gpu := range []string{"l40s", "l4", "l40s"} {
+		s.fitOnce(t.Context(), &speedComparison{gpu: gpu, fit: countFit})
+	}
+
+	expect.Equal(t, "fits", numFits, 2)
+}
+
+func TestTheFleetOfASearchKeepsItsMeasuredMargin(t *testing.T) {
+	log := chatLog{rate: 1, seconds: 20}.write(t)
+	for _, c := range []struct {
+		name     string
+		slowdown *study.MeasuredSlowdown
+		want     float64
+	}{
+		{name: "a measured margin", slowdown: &study.MeasuredSlowdown{Margin: new(0.35)}, want: 0.35},
+		{name: "a fit in doubt", slowdown: &study.MeasuredSlowdown{Margin: new(0.35), Doubt: "thin_evidence"}, want: 0.15},
+		{name: "no measurement", want: 0.15},
+	} {
+		file := writeFleetFile(t, study.ConfigFile, log)
+		earlier := study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, MeasuredSlowdown: c.slowdown}
+		answerFile := filepath.Join(filepath.Dir(file), study.RecommendationFile)
+		expect.NoError(t, os.WriteFile(answerFile, []byte(recommendationJSON(t, earlier)), 0o666))
+
+		expect.Equal(t, c.name, studyOfFleetFile(t, file, log).Margin, c.want)
+	}
 }

@@ -21,6 +21,12 @@ func describeMeasuredSlowdown(r *study.Recommendation, medium outputMedium) stri
 		source = "your metrics"
 		condition = "those are of " + today + " as you have described it"
 	}
+	if slowdown.OfEarlierSearch {
+		today = "the fleet of that time"
+		source += " in the earlier search"
+		condition = "that search had the right description of " + today
+	}
+
 	if slowdown.IsCovered() {
 		return "The margin comes from " + source + ": your servers are " + formatMargin(*slowdown.Margin) +
 			" slower than predicted if " + condition + "." +
@@ -61,7 +67,12 @@ func describeIfThatSlow(r *study.Recommendation, medium outputMedium) string {
 
 // sensitivityTo returns the fleet of a slowdown in the form of the fleet for the model error.
 func sensitivityTo(slowdown *study.MeasuredSlowdown) *study.Sensitivity {
-	return &study.Sensitivity{Factor: 1 + *slowdown.Margin, Slower: slowdown.Fleet, SlowerChanges: slowdown.Changes}
+	return &study.Sensitivity{
+		Factor:         1 + *slowdown.Margin,
+		Slower:         slowdown.Fleet,
+		SlowerChanges:  slowdown.Changes,
+		SlowerByChance: slowdown.ByChance,
+	}
 }
 
 func marginFlag(margin float64) string { return fmt.Sprintf("--margin %.6g%%", 100*margin) }
