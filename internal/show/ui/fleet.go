@@ -339,6 +339,8 @@ func (w *searchWinner) description() string {
 
 	if rec.Margin > 0 {
 		detail += " " + marginText(rec)
+	} else if rec.Sensitivity.SlowerByChance {
+		detail += " On servers that are " + slowerLabel + ", " + studypage.SizeByChance + "."
 	} else if slower := rec.Sensitivity.Slower; slower != nil {
 		detail += " Servers that are " + slowerLabel + " need " + fleetSizeText(slower) + slowerFleetChanges(rec) + "."
 	}
