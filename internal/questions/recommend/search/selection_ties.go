@@ -157,7 +157,8 @@ func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tie
 }
 
 // anyGains tests whether any of the other fleets passes at [minHeadroomGain] above the incumbent's headroom. Usually
-// none does. The answer needs the incumbent's headroom anyway, so this test adds only one trial per fleet.
+// none does. An answer without a margin needs the incumbent's headroom anyway, so there this test adds only one trial per
+// fleet.
 func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*finalist) (bool, error) {
 	if len(others) == 0 {
 		return false, nil
