@@ -141,6 +141,12 @@ func NoFleetVerdict(r *study.Recommendation) string {
 // last, which has the widest layout. It passes over reasons that name a flag.
 func noStartHeadline(s *study.Search) string {
 	text := "No fleet that was searched can start on at most " + human.Counted(s.MaxGPUs, "GPU")
+	for _, e := range s.Excluded {
+		if e.StartsOnGPUs > 0 {
+			text += fmt.Sprintf(" (the smallest that starts has %d)", e.StartsOnGPUs)
+		}
+	}
+
 	causes := lists.Filter(s.Excluded, func(e study.Exclusion) bool { return e.Advice.Text == "" })
 	if len(causes) == 0 {
 		return text

@@ -210,7 +210,8 @@ func (b *spaceBuilder) addGrid(base *config.Base, outer gridPoint, grid *fleetGr
 			case starts[i].err == nil:
 				b.addUnpaired(point, router, starts[i])
 			default:
-				b.exclude(point.baseConfig, point.merge(router).labels, starts[i].err)
+				reason := b.scope.whyNotStarted(point.baseConfig, allPools, starts[i].err)
+				b.exclude(point.baseConfig, point.merge(router).labels, reason)
 			}
 			if starts[i] == nil && routerIndex == 0 {
 				b.addPairs(point, routers, b.expandGrid(grid.prefillAxes), b.expandGrid(grid.decodeAxes))
@@ -303,7 +304,7 @@ func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []
 				_, unmirroredErr := b.scope.Lab.Point(withoutTotalInstances(base))
 				err = cmp.Or(unmirroredErr, err)
 			}
-			b.exclude(base, shared.merge(point).labels, err)
+			b.exclude(base, shared.merge(point).labels, b.scope.whyNotStarted(base, section, err))
 			continue
 		}
 
@@ -347,11 +348,12 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 	}
 
 	err := cmp.Or(b.scope.checkPodsFit(shape.pools), checkHandOff(shape))
-	if Smallest(shape).NumGPUs() > b.scope.MaxGPUs {
-		err = &tooSmallError{
-			kind: tooManyGPUs,
-			text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs),
+	if gpus := Smallest(shape).NumGPUs(); gpus > b.scope.MaxGPUs {
+		tooLarge := b.scope.tooManyGPUsError()
+		if err == nil {
+			tooLarge.startsOnGPUs = gpus
 		}
+		err = tooLarge
 	}
 	if err != nil {
 		b.exclude(base, shape.labels, err)

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -164,6 +166,7 @@ func (sp *Space) Exclusions() []study.Exclusion {
 				subject = cmp.Or(sp.gpuAndLayout(group[0]), "one configuration")
 			}
 			excluded.Reason = subject + " needs more GPUs" + excluded.Advice.Text
+			excluded.StartsOnGPUs = fewestStartingGPUs(group)
 			excluded.Remedy = "allow more GPUs, or try other GPUs or layouts"
 		}
 		list = append(list, excluded)
@@ -173,6 +176,32 @@ func (sp *Space) Exclusions() []study.Exclusion {
 
 // tooManyGPUs is the kind of [tooSmallError] whose shapes exceed the limit on GPUs, whatever their layout.
 const tooManyGPUs = "GPUs"
+
+func (s *Scope) tooManyGPUsError() *tooSmallError {
+	text := fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", s.MaxGPUs)
+	return &tooSmallError{kind: tooManyGPUs, text: text}
+}
+
+// whyNotStarted returns the reason for excluding the pool in a section, whose servers fail with startErr. If one instance
+// exceeds the limit on GPUs, its lack of memory says nothing about the fleets within that limit.
+func (s *Scope) whyNotStarted(b *config.Base, section string, startErr error) error {
+	layout := layoutOfPool(b, section)
+	tooSmall, isTooSmall := errors.AsType[*tooSmallError](startErr)
+	if !isTooSmall || len(tooSmall.mistakes) > 0 || tooSmall.remedy != "" || layout.tp*layout.dp <= s.MaxGPUs {
+		return startErr
+	}
+	return s.tooManyGPUsError()
+}
+
+// fewestStartingGPUs returns the smallest fleet among shapes that only the limit on GPUs excludes, or 0 if there are none.
+func fewestStartingGPUs(shapes []*excludedShape) (gpus int) {
+	for _, shape := range shapes {
+		if tooSmall, ok := errors.AsType[*tooSmallError](shape.err); ok && tooSmall.startsOnGPUs > 0 {
+			gpus = min(tooSmall.startsOnGPUs, cmp.Or(gpus, tooSmall.startsOnGPUs))
+		}
+	}
+	return gpus
+}
 
 // describeExclusion returns the reason for an exclusion, and a kind that is equal for reasons that differ only in their
 // numbers. If the GPUs are too small, both name the GPU and the layout.
