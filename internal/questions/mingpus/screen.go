@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/example"
@@ -35,7 +36,7 @@ func Lines(r *study.Recommendation, width int) []string {
 		flags = "--gpu NAME " + flags
 	}
 
-	lines := slices.Concat(wrap(describeFit(r)), wrap(describeRemedies(r)), wrap(r.Size.Text+"."),
+	lines := slices.Concat(wrap(describeFit(r)), wrap(describeRemedies(r)), wrap(r.Size.Text+"."), wrap(describeExpandedWeights(r)),
 		[]string{""}, table.Lines(width), wrap(footnote), []string{""},
 		wrap(caveat(r)), wrap("To size a fleet for your load, add its traffic and an SLO:"), []string{"  " + flags})
 	for len(lines) > maxLines && slices.Contains(lines, "") {
@@ -163,6 +164,23 @@ func describeRemedies(r *study.Recommendation) string {
 		}
 	}
 	return strings.Join(sentences, " ")
+}
+
+// describeExpandedWeights says on which GPU types the weights are larger than the checkpoint, and why. It may return "".
+func describeExpandedWeights(r *study.Recommendation) string {
+	expanded := lists.Filter(r.Smallest, func(row study.Smallest) bool { return row.WeightsNote != "" })
+	switch {
+	case len(expanded) == 0:
+		return ""
+	case len(r.Smallest) == 1:
+		return expanded[0].WeightsNote
+	}
+
+	var gpus []string
+	for _, row := range expanded {
+		gpus = append(gpus, row.GPU)
+	}
+	return "On " + strings.Join(gpus, ", ") + ": " + expanded[0].WeightsNote
 }
 
 // layoutLabel names the layout of an instance, and the limit on its batch if that had to be lowered.

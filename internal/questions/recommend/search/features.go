@@ -9,6 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -58,4 +60,33 @@ func draftsOf(pool *run.Pool) *study.Drafts {
 		return nil
 	}
 	return &study.Drafts{NumTokens: pool.NumDrafts(), AcceptanceLength: length.TokensWith(pool.NumDrafts()), Measured: length}
+}
+
+// otherMeasuredLayout returns the layout on which the correction of a fleet was measured, if some pool has another one.
+// Otherwise it returns "".
+func otherMeasuredLayout(plan *run.Plan) string {
+	for i := range plan.Pools {
+		pool := &plan.Pools[i]
+		if !pool.Corrected() {
+			continue
+		}
+		if measured := layoutOfCard(pool.Correction().Card).String(); measured != pool.Layout().String() {
+			return measured
+		}
+	}
+	return ""
+}
+
+func layoutOfCard(card *fit.Card) work.Layout {
+	layout := work.Layout{
+		TP:       card.Deployment.TensorParallel,
+		DP:       card.Deployment.DataParallel,
+		DCP:      card.Deployment.DecodeContextParallel,
+		PP:       card.Settings.Pipeline,
+		ExpertEP: card.Settings.ExpertGPUs,
+	}
+	if layout.ExpertEP == 0 && card.Settings.AllExpertGPUs {
+		layout.ExpertEP = layout.TP * layout.DP
+	}
+	return layout
 }

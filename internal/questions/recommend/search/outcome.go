@@ -168,8 +168,10 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 	})
 	fleet.Features = describeFeatures(plan, fleet.Settings)
 	fleet.Drafts = draftsOf(&plan.Pools[len(plan.Pools)-1])
+	fleet.MeasuredLayout = otherMeasuredLayout(plan)
 	for _, p := range plan.Pools {
 		fleet.Instances += p.Instances
+		fleet.WeightsNote = cmp.Or(fleet.WeightsNote, p.DescribeExpandedWeights())
 	}
 	return fleet
 }
