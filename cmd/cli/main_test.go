@@ -43,7 +43,7 @@ var slowScripts = []string{
 	"launch", "like-server", "like-tasks", "loads", "log-text", "logs", "manual-pages", "margin", "max-load", "metrics_speed", "mistakes", "moe",
 	"normal", "num-prompts", "objectives", "old_image", "one-schedule", "one-verdict", "one-window", "one-workload", "other_names", "own-files",
 	"oscillation", "own-words", "parallel-searches", "peak", "policy", "policy-keep", "policy-queue", "policy-reject", "pools", "profile", "prompt-tokens",
-	"ranges", "rebuilt", "recipes", "refusals", "repeated-log", "replay-against", "run-lengths", "same-work", "screen-length", "screen-rows", "seeds",
+	"ranges", "rebuilt", "recipes", "recommend-claims", "refusals", "repeated-log", "replay-against", "run-lengths", "same-work", "screen-length", "screen-rows", "seeds",
 	"server-defaults", "servers-own", "several-loads", "sglang-hybrid", "short-log", "short-requests", "simulate-hardware", "sizes", "slow-trigger",
 	"standing_queue", "stored-version", "stray-inputs", "sweep", "sweep_live", "tasks", "threads", "tiers", "too-few-gpus", "trace-agents",
 	"true_remedies", "tuned-autoscaler", "ui_confined", "understood-flags", "users", "value-forms", "verdicts", "verdicts-of-replays",
