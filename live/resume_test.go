@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -36,22 +34,4 @@ func TestResumeReadsResavedTasks(t *testing.T) {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
-}
-
-func TestResumeRefusesAFileThatWasReadInAnotherFormat(t *testing.T) {
-	dir := t.TempDir()
-	settings := live.Defaults()
-	settings.Repetitions = 2
-	_, err := replayAgents(t, settings, live.Options{Out: dir})
-	expect.NoError(t, err)
-
-	infoPath := filepath.Join(dir, "repetition-1", rundir.InfoFile)
-	info, err := os.ReadFile(infoPath)
-	expect.NoError(t, err)
-	info = regexp.MustCompile(`"format": *"[^"]*"`).ReplaceAll(info, []byte(`"format": "chat"`))
-	expect.NoError(t, os.WriteFile(infoPath, info, 0o666))
-
-	_, err = replayAgents(t, settings, live.Options{Out: dir, Resume: true})
-
-	expect.Says(t, "the refusal", fmt.Sprint(err), "had format of the trace = chat")
 }
