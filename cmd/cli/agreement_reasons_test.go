@@ -105,7 +105,7 @@ func expectSameRanges(t *testing.T) {
 		} {
 			screen, _ := answerTo(t, command, trace, setup)
 			hasRange := strings.Contains(screen, "likely have a p99 TTFT of")
-			hasWarning := regexp.MustCompile(`real servers .*may be overloaded`).MatchString(screen)
+			hasWarning := regexp.MustCompile(`real servers .*(may be overloaded|get no range)`).MatchString(screen)
 			if hasRange != load.hasRange || hasWarning == load.hasRange {
 				t.Errorf("%s at %s requests a second: range %v and warning %v in: %s",
 					command, load.rate, hasRange, hasWarning, screen)

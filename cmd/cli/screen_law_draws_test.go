@@ -141,7 +141,7 @@ var aimedSweeps = []string{
 	"--gpu l40s --instances 1,2 --rate 1 --duration 1m --input 1000 --output 30 --slo ttft<=5s",
 	"--gpu l40s,h100 --rate 1 --duration 1m --input 1000 --output 30 --slo ttft<=5s",
 	"--gpu l40s,h100 --rate 1 --duration 1m --input 1000 --output 30 --slo tpot<=200ms",
-	"--gpu l40s,h100 --rate 1 --duration 3m --input 1000 --output 30 --slo ttft<=250ms --attain 75%",
+	"--gpu l40s,h100 --rate 1 --duration 20m --input 1000 --output 30 --slo ttft<=150ms --attain 72%",
 	"--gpu l40s --weights bf16,fp8,int4 --rate 2 --duration 2m --input 1000 --output 200",
 
 	"--gpu l40s,h100 --price l40s=1,h100=2 --concurrency 16 --duration 1m --input 1000 --output 60",

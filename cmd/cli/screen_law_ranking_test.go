@@ -121,15 +121,13 @@ var groupConditions = []struct {
 	isHighest     bool
 	margin        float64
 }{
+	{words: "every request served in full", column: fullWork, isHighest: true},
 	{words: "cost per token within 5 %", column: "usd_per_million_output_tokens", margin: 0.05},
 	{words: "throughput per GPU within 5 %", column: "output_tokens_per_s_per_gpu", isHighest: true, margin: 0.05},
 	{words: "output throughput within 5 %", column: "output_throughput_tok_s", isHighest: true, margin: 0.05},
 	{words: "the fewest GPUs", column: "gpus"},
 	{words: "the lowest cost per hour", column: "usd_per_hour"},
-	{words: "every request served in full", column: fullWork, isHighest: true},
 	{words: "the lowest cost for the whole job", column: "usd"},
-	{words: "the highest attainment", column: "attainment", isHighest: true},
-	{words: "the largest margin", column: "budget_used"},
 	{words: "mean E2E within 10 %", column: "mean_e2e_latency_ms", margin: 0.1},
 }
 

@@ -8,8 +8,6 @@ import (
 const (
 	// NearBest is the fraction of the best capacity from which a number of draft tokens counts as equally good.
 	NearBest = 0.95
-	// MinSureSpeedup is the predicted speedup below which draft tokens may slow a real server down.
-	MinSureSpeedup = 1.15
 )
 
 // Choose returns the number of draft tokens to configure, or 0 if no number gains. The capacities may have any unit.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -45,7 +45,7 @@ func (s *Study) draftFindings(sp *space.Space, best *search.Outcome) (findings m
 	remedy := "Measure one server with " + human.Counted(numDrafts, "draft token") + " and without"
 	if s.draftChoice.GainsLittle {
 		findings.Add(code, "Draft tokens add less than %.0f %% to the predicted capacity, which is too little to say whether they pay. %s.",
-			100*(drafting.MinSureSpeedup-1), remedy)
+			100*(compare.DraftsError.Factor()-1), remedy)
 	} else if isOnAMD(pool) {
 		findings.Add(code, "On AMD's GPUs, Reprise cannot tell reliably whether draft tokens pay. %s.", remedy)
 	}

@@ -87,6 +87,18 @@ func TestAChangeOverAnAssumedPCIeLinkNeedsALargerFactor(t *testing.T) {
 	}
 }
 
+func TestOnlyThePredictedPartOfAFigureHasAnError(t *testing.T) {
+	otherGPU := ModelError{Keys: []string{"latency.gpu"}}
+
+	expect.Equal(t, "a time", otherGPU.Covers(PredictedLead(1.2)), true)
+	expect.Equal(t, "a price", otherGPU.Covers(Lead{Ratio: 1.01}), false)
+	expect.Equal(t, "4 % of a figure of which a fifth is predicted", otherGPU.Covers(Lead{Ratio: 1.04, PredictedShare: 0.2}), true)
+	expect.Equal(t, "6 % of it", otherGPU.Covers(Lead{Ratio: 1.06, PredictedShare: 0.2}), false)
+
+	otherGPU.StatedFactor = 1.1
+	expect.Equal(t, "a stated error", otherGPU.Covers(PredictedLead(1.2)), false)
+}
+
 func TestAStoredRunWithoutTheTermsOfItsCorrectionGetsNoVerdict(t *testing.T) {
 	slowPrompts := [3]float64{0.9, 1, 1.5}
 	for _, c := range []struct {

@@ -101,6 +101,8 @@ type Result struct {
 
 	// ModelError is the latency model's error on the ratios of two simulations.
 	ModelError ModelError `json:"-"`
+	// IsPaced is set if all runs are simulations of fixed fleets that kept up with timed arrivals.
+	IsPaced bool `json:"-"`
 	// Caveat says what the intervals leave out, if that is the main part of Assumption. A screen shows it in its place.
 	Caveat string `json:"-"`
 	// SameRequests is set if both sides were offered the same requests.

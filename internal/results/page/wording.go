@@ -67,7 +67,7 @@ func RangeOf(e *metrics.Expected) string {
 		return "This load is near capacity, so the error of the latency model may decide whether requests queue on real servers."
 	}
 	if e.Unchecked {
-		return "This load may be near capacity, where no error range is known."
+		return "No error range is given, because the spare capacity at this load was not checked."
 	}
 	if ranges := Ranges(e); ranges != "" {
 		return "Real servers likely have " + ranges + "."

@@ -13,8 +13,8 @@ import (
 func ignorePlannedEnd(trials []*Trial) {
 	for _, t := range trials {
 		switch {
-		case !t.Record.FailsOnlyByItsEnd():
-		case t.Record.ReachedLoad():
+		case !t.FailsOnlyByItsEnd():
+		case t.ReachedLoad():
 			t.outcome = passes
 		default:
 			t.outcome = undecided
@@ -34,22 +34,22 @@ func excuseQueues(trials []*Trial) {
 	}
 
 	for _, t := range trials {
-		failsOnlyByQueue := t.outcome == fails && t.hasStarted && t.isStrained && t.didFullWork()
+		failsOnlyByQueue := t.outcome == fails && t.hasStarted && t.IsStrained() && t.ServedInFull()
 		maxTTFTMs, hasPassingRival := maxTTFTMsByLoad[t.point().load]
-		waitsNoLonger := hasPassingRival && t.Value(MeanTTFT) <= maxTTFTMs && !t.Record.Overload().IsAtLimit
+		waitsNoLonger := hasPassingRival && t.Value(MeanTTFT) <= maxTTFTMs && !t.Overload.IsAtLimit
 		t.hasExcusedQueue = failsOnlyByQueue && waitsNoLonger
 	}
 }
 
 // IsCandidate reports whether the trial takes part in the choice.
-func (t *Trial) IsCandidate() bool { return t.Passes() || t.hasExcusedQueue }
+func (t *Trial) IsCandidate() bool { return t.Passes() || t.hasExcusedQueue || t.hasExcusedLoss }
 
 // worstSeeds keeps the worst candidate of each setup at each load, so that no setup wins by a lucky seed. It drops a
 // load if another seed fails there or below.
 func worstSeeds(s *study.Sweep, trials []*Trial) (worst []*Trial) {
 	failuresBySetup := map[string][]*Trial{}
 	for _, t := range trials {
-		if t.outcome == fails && !t.hasExcusedQueue {
+		if t.outcome == fails && !t.IsCandidate() {
 			failuresBySetup[t.setup] = append(failuresBySetup[t.setup], t)
 		}
 	}
@@ -71,7 +71,7 @@ func worstSeeds(s *study.Sweep, trials []*Trial) (worst []*Trial) {
 
 // compareResults is negative if trial a did better than b.
 func compareResults(s *study.Sweep, a, b *Trial) int {
-	return cmp.Or(Score.compare(a, b), lastTimeFigure(s).compare(a, b))
+	return cmp.Or(UsedBudget.compare(a, b), lastTimeFigure(s).compare(a, b))
 }
 
 // closestToPassing returns the trial with the best result against the target, or nil if the servers of none would start.
@@ -81,18 +81,20 @@ func closestToPassing(s *study.Sweep, trials []*Trial) *Trial {
 		return nil
 	}
 
-	rank := func(t *Trial) float64 { return t.Record.Result().Rank(s.Target.Attain) }
-	shareOfTightestLimit := func(t *Trial) (share float64) {
-		for _, limit := range s.LimitsOf(t.Record) {
-			share = max(share, t.Record.Number(limit.Column)/limit.LimitMs)
-		}
-		return share
-	}
+	rank := func(t *Trial) float64 { return t.Result().Rank(s.Target.Attain) }
 	return slices.MinFunc(started, func(a, b *Trial) int {
 		return cmp.Or(
 			cmp.Compare(rank(b), rank(a)),
-			cmp.Compare(shareOfTightestLimit(a), shareOfTightestLimit(b)),
+			cmp.Compare(shareOfTightestLimit(s, a), shareOfTightestLimit(s, b)),
 			compareResults(s, a, b),
 		)
 	})
+}
+
+// shareOfTightestLimit returns the highest ratio of a latency to its limit, or 0 if the trial shows none.
+func shareOfTightestLimit(s *study.Sweep, t *Trial) (share float64) {
+	for _, limit := range s.LimitsOf(&t.DetailedRecord) {
+		share = max(share, t.Number(limit.Column)/limit.LimitMs)
+	}
+	return share
 }

@@ -13,6 +13,8 @@ const (
 	tokenMargin = 0.05
 	// timeMargin keeps a small gain in E2E from outweighing a large loss in TTFT.
 	timeMargin = 0.1
+	// budgetMargin is the part of an SLO's budget by which two passing trials must differ for that to decide.
+	budgetMargin = 0.5
 )
 
 // Choice is the trial that a sweep keeps, and how it has won.
@@ -24,8 +26,7 @@ type Choice struct {
 
 	// Rivals has a trial for each setup that took part at the load of the Winner, including its own.
 	Rivals []*Trial
-	// JobCosts orders the Rivals that did the full work by [JobCost], or all of them if none did. It is empty unless
-	// each has a price.
+	// JobCosts orders the Rivals by [JobCost], without those that [Work] puts out. It is empty unless each has a price.
 	JobCosts Order
 	// Decisions are the steps that put a setup or a load out, in their order.
 	Decisions []Decision
@@ -37,6 +38,12 @@ type Choice struct {
 	Winner *Trial
 	// MovedToPeak says that the Winner's setup has a higher throughput at a lower load, which Trial has.
 	MovedToPeak bool
+
+	// Loss is set if the Winner serves fewer tokens than a rival, or else if a cheaper rival is out for doing so.
+	Loss *Loss
+
+	// losersByFigure has the trials of other setups or loads that each of the Decisions put out.
+	losersByFigure map[Figure][]*Trial
 }
 
 // Decision is a step that keeps the trials with the best value of a figure.
@@ -58,8 +65,11 @@ func (k *Ranking) choose(s *study.Sweep, trials []*Trial) {
 		ignorePlannedEnd(trials)
 		excuseQueues(trials)
 	}
+	if !s.HasSLO() {
+		excuseSmallLosses(s, trials)
+	}
 
-	c := &Choice{}
+	c := &Choice{losersByFigure: map[Figure][]*Trial{}}
 	candidates := lists.Filter(trials, (*Trial).IsCandidate)
 	contenders := candidates
 	if k.VariesSeed {
@@ -78,7 +88,11 @@ func (k *Ranking) choose(s *study.Sweep, trials []*Trial) {
 	if ranksByAgentX {
 		c.decide(contenders, []Decision{{Figure: k.AgentX.Figure}})
 	} else {
-		c.decide(contenders, stepsOf(s, k.Cost, contenders))
+		atHighestLoad := Decision{Figure: Load}.keep(contenders)
+		costStep := costStepOf(s, k.Cost, atHighestLoad)
+		weighLostWork(s, costStep.Figure, atHighestLoad)
+		c.decide(contenders, stepsOf(s, costStep, k.Cost))
+		c.compareWork(s, costStep.Figure)
 	}
 
 	c.Trial = c.Winner
@@ -91,22 +105,18 @@ func (k *Ranking) choose(s *study.Sweep, trials []*Trial) {
 	k.Choice = c
 }
 
-// stepsOf lists the steps by which a sweep chooses among some trials.
-func stepsOf(s *study.Sweep, cost Figure, trials []*Trial) []Decision {
-	steps := []Decision{{Figure: Load}}
-
-	// Clients get less done on a slower fleet, and so does a job whose requests are rejected. The price of an hour or of
-	// the job would then compare unequal work.
-	switch {
-	case hasTimedClients(s):
-		steps = append(steps, Decision{Figure: tokenFigure(steps[0].keep(trials)), Margin: tokenMargin}, Decision{Figure: FullWork})
-	case cost == JobCost:
-		steps = append(steps, Decision{Figure: FullWork}, Decision{Figure: cost})
-	default:
-		steps = append(steps, Decision{Figure: cost}, Decision{Figure: FullWork})
+// costStepOf returns the step that keeps the cheap ones among some trials. Clients get less done on a slower fleet, so
+// the price of an hour would compare unequal work.
+func costStepOf(s *study.Sweep, cost Figure, trials []*Trial) Decision {
+	if hasTimedClients(s) {
+		return Decision{Figure: tokenFigure(trials), Margin: tokenMargin}
 	}
+	return Decision{Figure: cost}
+}
 
-	steps = append(steps, Decision{Figure: Score})
+// stepsOf lists the steps by which a sweep chooses.
+func stepsOf(s *study.Sweep, costStep Decision, cost Figure) []Decision {
+	steps := []Decision{{Figure: Load}, {Figure: Work}, costStep, {Figure: UsedBudget}}
 	if !mayLimitTTFT(s) {
 		steps = append(steps, Decision{Figure: waitFigure(s), Margin: timeMargin})
 	}
@@ -123,6 +133,9 @@ func (d Decision) keep(trials []*Trial) []*Trial {
 }
 
 func (d Decision) isNear(t, leader *Trial) bool {
+	if d.Figure == UsedBudget { // the leader often uses none, so a ratio would say nothing
+		return t.Value(UsedBudget) <= leader.Value(UsedBudget)+budgetMargin
+	}
 	if d.Figure.HigherIsBetter() {
 		return t.Value(d.Figure)*(1+d.Margin) >= leader.Value(d.Figure)
 	}
@@ -149,13 +162,14 @@ func (c *Choice) decide(contenders []*Trial, steps []Decision) {
 		c.Decisions = slices.DeleteFunc(c.Decisions, func(d Decision) bool { return d.Figure == step.Figure })
 		c.Decisions = append(c.Decisions, step)
 		c.RunnersUp = losers
+		c.losersByFigure[step.Figure] = append(c.losersByFigure[step.Figure], losers...)
 	}
 
 	c.Winner = remaining[0]
 	c.IsTied = len(onePerPoint(remaining)) > 1
 	c.Rivals = onePerPoint(lists.Filter(contenders, func(t *Trial) bool { return Load.compare(t, c.Winner) == 0 }))
 	if JobCost.isPositiveInAll(c.Rivals) {
-		c.JobCosts = orderBy(JobCost, Decision{Figure: FullWork}.keep(c.Rivals))
+		c.JobCosts = orderBy(JobCost, Decision{Figure: Work}.keep(c.Rivals))
 	}
 }
 
@@ -171,7 +185,7 @@ func (c *Choice) moveToPeak(contenders []*Trial) {
 // holdsBackArrivals reports whether arrivals wait at the concurrency limit in any trial of a setup. Their rate then sets
 // the throughput, and a lower limit only makes them wait.
 func holdsBackArrivals(setup string, trials []*Trial) bool {
-	return slices.ContainsFunc(trials, func(t *Trial) bool { return t.setup == setup && t.Record.WasHeldBack() })
+	return slices.ContainsFunc(trials, func(t *Trial) bool { return t.setup == setup && t.WasHeldBack() })
 }
 
 // moveToSeed takes the candidate with a seed at the chosen point, if there is one. Nobody can deploy the worst seed.
@@ -206,8 +220,8 @@ func tokenFigure(trials []*Trial) Figure {
 
 // waitFigure returns the time for which users wait.
 func waitFigure(s *study.Sweep) Figure {
-	if s.Job || s.VariesDrafts {
-		return lastTimeFigure(s)
+	if s.Job {
+		return JobEnd
 	}
 	return MeanE2E
 }
@@ -217,8 +231,8 @@ func lastTimeFigure(s *study.Sweep) Figure {
 	switch {
 	case s.Job:
 		return JobEnd
-	case s.VariesDrafts:
-		return MeanTPOT
+	case s.VariesDrafts: // drafts can lower the TPOT and only move the wait into the queue
+		return MeanE2E
 	case s.Target.SLA == nil:
 		return MeanTTFT
 	}

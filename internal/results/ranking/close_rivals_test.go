@@ -18,16 +18,15 @@ type closeSetup struct {
 	isFileGone           bool
 }
 
-func (c closeSetup) record(t *testing.T) study.Record {
+func (c closeSetup) record(t *testing.T) study.DetailedRecord {
 	pool := metrics.Deployment{GPU: "h200-sxm", Weights: "bf16", KVCacheDtype: "bf16", Engine: "vllm", Layout: "TP1", TensorParallel: 1}
 	expect.NoError(t, json.Unmarshal([]byte(cmp.Or(c.pool, "{}")), &pool))
-	summary, err := json.Marshal(map[string]any{summarykey.Deployments: []metrics.Deployment{pool}})
-	expect.NoError(t, err)
 
-	record := study.Record{"setup": c.name, "status": "ok", "gpus": "1", "meets": "true", summarykey.OutputThroughput: c.tokensPerS}
-	record.SetSettings([]byte(c.settings))
+	var record study.DetailedRecord
+	record.Record = study.Record{"setup": c.name, "status": "ok", "gpus": "1", "meets": "true", summarykey.OutputThroughput: c.tokensPerS}
+	expect.NoError(t, json.Unmarshal([]byte(cmp.Or(c.settings, "{}")), &record.Settings))
 	if !c.isFileGone {
-		record.SetDeployments(&study.Trial{Summary: summary})
+		record.Deployments = []metrics.Deployment{pool}
 	}
 	return record
 }
@@ -77,7 +76,7 @@ func TestALeadWithinTheErrorIsDoubtedOnceForEachSetting(t *testing.T) {
 	} {
 		s := fixedClients
 		s.Axes = []string{"setup"}
-		records := []study.Record{closeSetup{name: "leader", tokensPerS: "1000"}.record(t)}
+		records := []study.DetailedRecord{closeSetup{name: "leader", tokensPerS: "1000"}.record(t)}
 		for _, rival := range c.rivals {
 			records = append(records, rival.record(t))
 		}
@@ -96,15 +95,15 @@ func TestALeadWithinTheErrorIsDoubtedOnceForEachSetting(t *testing.T) {
 func TestAnEqualThroughputIsNoCloseLeadIfTheAnswersTakeFarLonger(t *testing.T) {
 	for rivalE2EMs, want := range map[string]int{"450": 1, "900": 0} {
 		s := study.Sweep{Axes: []string{"setup", "arrival.concurrency"}}
-		var records []study.Record
+		var records []study.DetailedRecord
 		for _, c := range []struct{ name, pool, limit, tokensPerS, e2eMs string }{
 			{name: "leader", limit: "5", tokensPerS: "501", e2eMs: "410"},
 			{name: "leader", limit: "8", tokensPerS: "501", e2eMs: "420"},
 			{name: "rival", pool: `{"gpu": "a100"}`, limit: "8", tokensPerS: "500", e2eMs: rivalE2EMs},
 		} {
 			record := closeSetup{name: c.name, pool: c.pool, tokensPerS: c.tokensPerS}.record(t)
-			record["arrival.concurrency"] = c.limit
-			record[summarykey.MeanE2EMs] = c.e2eMs
+			record.Record["arrival.concurrency"] = c.limit
+			record.Record[summarykey.MeanE2EMs] = c.e2eMs
 			records = append(records, record)
 		}
 		speed := Of(&s, records).Speed

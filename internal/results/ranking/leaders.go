@@ -25,7 +25,7 @@ type Speed struct {
 func (k *Ranking) compareSpeeds(s *study.Sweep, trials []*Trial) (speed Speed) {
 	ran := lists.Filter(trials, func(t *Trial) bool { return t.hasRun })
 	started := lists.Filter(ran, func(t *Trial) bool { return t.hasStarted })
-	complete := lists.Filter(started, func(t *Trial) bool { return t.outcome != fails || (t.didFullWork() && !t.hasLosses) })
+	complete := lists.Filter(started, func(t *Trial) bool { return t.outcome != fails || t.ServedInFull() || t.hasExcusedLoss })
 	if len(complete) == 0 {
 		complete = started
 	}

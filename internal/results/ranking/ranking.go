@@ -58,8 +58,8 @@ func (o Order) Leader() *Trial {
 // Worst returns the first of the worst trials. The order must not be empty.
 func (o Order) Worst() *Trial { return slices.MaxFunc(o.Trials, o.Figure.compare) }
 
-// Of ranks the trials of a sweep. The records are its rows, with their objectives, their findings and the [Columns].
-func Of(s *study.Sweep, records []study.Record) *Ranking {
+// Of ranks the trials of a sweep. The records are its rows, with the [Columns].
+func Of(s *study.Sweep, records []study.DetailedRecord) *Ranking {
 	k := &Ranking{}
 	for i, r := range records {
 		k.Trials = append(k.Trials, newTrial(s, i, r))

@@ -13,7 +13,8 @@ import (
 
 // columnsByHeading has short headings for the tables of the tests.
 var columnsByHeading = map[string]string{
-	"clients": "arrival.concurrency", "users": "arrival.users", "rate": "arrival.rate",
+	"clients": "arrival.concurrency", "users": "arrival.users", "rate": "arrival.rate", "scale": "arrival.scale",
+	"in": summarykey.TotalInputTokens, "out": summarykey.TotalOutputTokens,
 	"$/h": "usd_per_hour", "$/M": study.PriceColumn, "$": summarykey.USD,
 	"tok/s": summarykey.OutputThroughput, "tok/s/GPU": study.PerGPUColumn,
 	"TTFT": summarykey.MeanTTFTMs, "p99": "p99_ttft_ms", "TPOT": summarykey.MeanTPOTMs, "E2E": summarykey.MeanE2EMs,
@@ -33,13 +34,18 @@ func rank(s study.Sweep, table string) (*study.Sweep, *Ranking) {
 		}
 	}
 
-	var records []study.Record
+	var records []study.DetailedRecord
 	for _, line := range lines[1:] {
 		record := study.Record{"status": "ok", "gpus": "1", "meets": "true"}
 		for i, cell := range strings.Fields(line) {
 			record[columns[i]] = strings.TrimPrefix(cell, "-")
 		}
-		records = append(records, record)
+
+		detailed := study.DetailedRecord{Record: record}
+		for code := range strings.SplitSeq(record["findings"], ",") {
+			detailed.Findings = append(detailed.Findings, metrics.Finding{Code: code, Weight: metrics.Weight(record["weight"])})
+		}
+		records = append(records, detailed)
 	}
 	return &s, Of(&s, records)
 }
@@ -348,13 +354,13 @@ func TestTheStepsKeepTheirOrder(t *testing.T) {
 		{name: "a limit on TTFT skips E2E", sweep: withSLO(study.Sweep{}, limitOnTTFT), trials: times, wantChosen: "a"},
 		{name: "so do limits for classes", sweep: withSLO(study.Sweep{}, forClass), trials: times, wantChosen: "a"},
 		{
-			name:  "the price of an hour comes before the complete work",
+			name:  "the complete work comes before the price of an hour",
 			sweep: withSLO(study.Sweep{}, limitOnTTFT),
 			trials: `
-				setup $/h attainment findings
-				a     2   1
-				b     1   0.995      rejected`,
-			wantChosen: "b",
+				setup $/h attainment in  out findings
+				a     2   1          900 100
+				b     1   0.995      800 100 rejected`,
+			wantChosen: "a",
 		},
 		{
 			name:  "the complete work comes before the attainment",
@@ -366,22 +372,65 @@ func TestTheStepsKeepTheirOrder(t *testing.T) {
 			wantChosen: "b",
 		},
 		{
-			name:  "the attainment comes before E2E",
+			name:  "90 misses of 100 that are allowed come before E2E",
 			sweep: withSLO(study.Sweep{}, limitOnTPOT),
 			trials: `
-				setup attainment E2E
-				a     0.995      1000
-				b     1          2000`,
+				setup sent  attainment E2E
+				a     10000 0.991      1000
+				b     10000 1          2000`,
 			wantChosen: "b",
 		},
 		{
-			name:  "drafts are ranked by TPOT",
-			sweep: study.Sweep{VariesDrafts: true},
+			name:  "but not 40",
+			sweep: withSLO(study.Sweep{}, limitOnTPOT),
 			trials: `
-				setup TTFT E2E  TPOT
-				a     100  1000 10
-				b     200  2000 9.9`,
+				setup sent  attainment E2E
+				a     10000 0.996      1000
+				b     10000 1          2000`,
+			wantChosen: "a",
+		},
+		{
+			name:  "nor two of two",
+			sweep: withSLO(study.Sweep{}, limitOnTPOT),
+			trials: `
+				setup sent attainment E2E
+				a     200  0.99       1000
+				b     200  1          2000`,
+			wantChosen: "a",
+		},
+		{
+			name:  "drafts are ranked by E2E, even under a limit on TTFT",
+			sweep: withSLO(study.Sweep{VariesDrafts: true}, limitOnTTFT),
+			trials: `
+				setup p99 E2E  TPOT
+				a     100 1010 5
+				b     200 1000 9`,
 			wantChosen: "b",
+		},
+	})
+}
+
+func TestTheLoadIsTheProductOfItsAxes(t *testing.T) {
+	checkCases(t, []rankingCase{
+		{
+			name: "the rate is last",
+			trials: `
+				scale rate
+				1     2
+				1     8
+				2     2
+				2     8`,
+			wantChosen: "2 8",
+		},
+		{
+			name: "the scale is last",
+			trials: `
+				rate scale meets
+				2    1     true
+				2    2     true
+				8    1     true
+				8    2     false`,
+			wantChosen: "8 1",
 		},
 	})
 }

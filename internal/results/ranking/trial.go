@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Figure is a number by which trials are ranked.
@@ -17,7 +17,7 @@ type Figure int
 
 // The figures.
 const (
-	Load             Figure = iota // the value on the axis of the load
+	Load             Figure = iota // the product of the values on the axes of the load
 	GPUs                           // the mean, if the fleet scales
 	HourlyCost                     // in US$
 	JobCost                        // in US$ for the whole run
@@ -26,12 +26,11 @@ const (
 	ThroughputPerGPU               // the same for one GPU
 	AgentXTotal                    // the throughput as the scenario agentx counts it
 	AgentXPerGPU                   // the same for one GPU
-	FullWork                       // 1 if no request was rejected, lost or clipped, and else 0
-	Score                          // [slo.Score]: the attainment, or the margin to the tightest objective
+	Work                           // 0 if lost work puts the trial out, and else 1; see [weighLostWork]
+	UsedBudget                     // [slo.SureTightness]: 1 is the limit of the SLO
 	JobEnd                         // in ms, like the latencies below
 	MeanE2E
 	MeanTTFT
-	MeanTPOT
 	TailTTFT // at the percentile of the SLO
 	numFigures
 )
@@ -48,7 +47,6 @@ var columnsByFigure = [numFigures]string{
 	JobEnd:           summarykey.DurationMs,
 	MeanE2E:          summarykey.MeanE2EMs,
 	MeanTTFT:         summarykey.MeanTTFTMs,
-	MeanTPOT:         summarykey.MeanTPOTMs,
 }
 
 // Column returns the column of a sweep's results.csv that holds the figure, or "" if none does.
@@ -65,7 +63,8 @@ func (f Figure) Column(s *study.Sweep) string {
 // Columns returns the metrics that [Of] reads from a record.
 func Columns(s *study.Sweep) []string {
 	columns := []string{
-		study.LowestColumn, study.CompletedColumn, summarykey.NumRequests,
+		study.LowestColumn, study.CompletedColumn, summarykey.NumRequests, summarykey.RequestThroughput,
+		summarykey.TotalInputTokens, summarykey.TotalOutputTokens,
 		s.Target.FigureOf("tpot"), s.Target.FigureOf("e2e_latency"),
 	}
 	for figure := range numFigures {
@@ -76,7 +75,7 @@ func Columns(s *study.Sweep) []string {
 
 // HigherIsBetter is false for costs and times.
 func (f Figure) HigherIsBetter() bool {
-	return slices.Contains([]Figure{Load, Throughput, ThroughputPerGPU, AgentXTotal, AgentXPerGPU, FullWork, Score}, f)
+	return slices.Contains([]Figure{Load, Throughput, ThroughputPerGPU, AgentXTotal, AgentXPerGPU, Work}, f)
 }
 
 // compare is negative if trial a is better than b. A trial that lacks the figure is worse than any that has it.
@@ -109,44 +108,61 @@ const (
 
 // Trial is a row of a sweep's results.
 type Trial struct {
-	Index  int          // among the rows
-	Record study.Record // for those who word the ranking
+	Index int // among the rows
+	study.DetailedRecord
 
 	setup, seed string // the setup is the trial's place on the axes other than the load and the seed
 	outcome     outcome
 	hasRun      bool // to its end
 	hasStarted  bool // and on servers that would start; the figures of any other trial are hypothetical
-	isStrained  bool
-	hasLosses   bool // some requests were not completed, and not because the run had its planned end
 	numRequests float64
+	axisLoad    float64 // the value on [study.Sweep.LoadAxis], or 0
+	numClients  float64 // the users or the concurrent clients, or 0 for timed arrivals
 	figures     [numFigures]float64
 
-	hasExcusedQueue bool // it fails, but takes part in the choice; see [excuseQueues]
+	// The trial fails, but takes part in the choice; see [excuseQueues] and [excuseSmallLosses].
+	hasExcusedQueue, hasExcusedLoss bool
 }
 
-func newTrial(s *study.Sweep, index int, r study.Record) *Trial {
+func newTrial(s *study.Sweep, index int, r study.DetailedRecord) *Trial {
 	t := &Trial{
-		Index:       index,
-		Record:      r,
-		setup:       setupOf(s, r),
-		seed:        r[study.SeedAxis],
-		outcome:     map[string]outcome{"true": passes, "false": fails}[r["meets"]],
-		hasRun:      r["status"] == string(study.OK),
-		isStrained:  r.IsStrained(),
-		hasLosses:   r.LostRequests() > 0,
-		numRequests: r.Number(summarykey.NumRequests),
+		Index:          index,
+		DetailedRecord: r,
+		setup:          setupOf(s, r.Record),
+		seed:           r.Record[study.SeedAxis],
+		outcome:        map[string]outcome{"true": passes, "false": fails}[r.Record["meets"]],
+		hasRun:         r.Record["status"] == string(study.OK),
+		numRequests:    r.Number(summarykey.NumRequests),
+		axisLoad:       optional.IfNaN(r.Number(s.LoadAxis()), 0),
+		numClients:     countClients(s, r.Record),
 	}
-	t.hasStarted = t.hasRun && r["reason"] != study.WouldNotStart
+	t.hasStarted = t.hasRun && r.Record["reason"] != study.WouldNotStart
 
 	for figure := range numFigures {
 		t.figures[figure] = r.Number(figure.Column(s))
 	}
-	t.figures[Score] = slo.Score(r.Number("attainment"), r.Objectives(), new(metrics.SLA).Share())
-	t.figures[FullWork] = 0
-	if r.ServedInFull() {
-		t.figures[FullWork] = 1
+	for _, axis := range s.LoadAxes() {
+		if axis != s.LoadAxis() {
+			t.figures[Load] *= optional.IfNaN(r.Number(axis), 1)
+		}
 	}
+	t.figures[UsedBudget] = slo.SureTightness(r.Result(), s.Target.Attain, t.numRequests)
+	t.figures[Work] = 1
 	return t
+}
+
+// countClients returns [Trial].numClients.
+func countClients(s *study.Sweep, r study.Record) float64 {
+	if s.HasFixedClients() {
+		return float64(*cmp.Or(s.Load.Users, s.Load.Concurrency))
+	}
+
+	for _, axis := range s.LoadAxes() {
+		if axis == "arrival.users" || axis == "arrival.concurrency" {
+			return optional.IfNaN(r.Number(axis), 0)
+		}
+	}
+	return 0
 }
 
 // setupOf joins the labels on the axes other than the load and the seed.
@@ -168,20 +184,13 @@ func (t *Trial) Passes() bool { return t.outcome == passes }
 // HasVerdict reports whether the trial is known to pass or to fail.
 func (t *Trial) HasVerdict() bool { return t.outcome != undecided }
 
-func (t *Trial) didFullWork() bool { return t.Value(FullWork) == 1 }
-
 // point is a setup at a load. It has several trials if the seed varies, or if a search has made a longer run.
 type point struct {
 	setup string
 	load  float64 // 0 if no axis sets the load
 }
 
-func (t *Trial) point() point {
-	if !Load.isKnownIn(t) {
-		return point{setup: t.setup}
-	}
-	return point{setup: t.setup, load: t.Value(Load)}
-}
+func (t *Trial) point() point { return point{setup: t.setup, load: t.axisLoad} }
 
 // IsAtSamePoint reports whether two trials have the same setup and the same load. other may be nil.
 func (t *Trial) IsAtSamePoint(other *Trial) bool { return other != nil && t.point() == other.point() }

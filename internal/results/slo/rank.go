@@ -35,6 +35,31 @@ func Score(attainment float64, results metrics.ObjectiveResults, attain float64)
 	return min(attainment, attain/(attain+float64(Tightness(results...)*(1-attain))))
 }
 
+// SureTightness is [Tightness] for a run that passes, with the budget of its attainment, and without the misses that
+// chance explains. Those are two standard deviations of a Poisson count, so four requests never use any budget.
+// numRequests may be NaN.
+func SureTightness(result *Result, attain, numRequests float64) (tightness float64) {
+	discount := func(usedBudget, allowedShare float64) float64 {
+		numMisses := usedBudget * allowedShare * numRequests
+		if !(numMisses > 0) {
+			return usedBudget
+		}
+		return usedBudget * (1 - 2/math.Sqrt(numMisses))
+	}
+
+	if missedShare := 1 - optional.Or(result.Attainment, 1); attain < 1 {
+		tightness = max(0, discount(missedShare/(1-attain), 1-attain))
+	}
+	for _, r := range result.Objectives {
+		used := Tightness(r)
+		if !r.IsMean() { // the gaps of one request are not independent, so requests count for them too
+			used = discount(used, 1-r.Percent()/100)
+		}
+		tightness = max(tightness, used)
+	}
+	return tightness
+}
+
 // Worst returns a copy of results in which each takes the used budget and the value of another part of the run, where
 // those are higher. A part that lacks a latency changes nothing.
 func Worst(results, ofPart metrics.ObjectiveResults) metrics.ObjectiveResults {

@@ -68,3 +68,12 @@ func TestAGapBelongsToTheWindowInWhichItEnds(t *testing.T) {
 	expect.Equal(t, "first", Values(w.Results(0)...), "max ITL 20.0 ms")
 	expect.Equal(t, "second", Values(w.Results(1)...), "max ITL 90.0 ms")
 }
+
+func TestMissesThatChanceExplainsUseNoBudget(t *testing.T) {
+	// 100 misses have a standard deviation of 10, and 200 are allowed.
+	expect.Near(t, "a plain limit", SureTightness(&Result{Attainment: new(0.995)}, 0.99, 20000), 0.4)
+	expect.Near(t, "a percentile", SureTightness(&Result{Objectives: resultOf("p90", 0.5, 1)}, 0.99, 2000), 0.4)
+
+	expect.Equal(t, "three misses", SureTightness(&Result{Attainment: new(0.99)}, 0.99, 300), 0.0)
+	expect.Near(t, "a mean counts no misses", SureTightness(&Result{Objectives: resultOf("mean", 0.9, 90)}, 0.99, 10), 0.5)
+}

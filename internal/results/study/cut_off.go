@@ -15,17 +15,6 @@ type CutOff struct {
 	Share float64 `json:"share"` // of the measured calls
 }
 
-// LostOnlyLongAnswersKey is no column of results.csv. A record has it if its trial has lost calls, and all of them are
-// in [Trial].CutOff.
-const LostOnlyLongAnswersKey = "lost_only_long_answers"
-
-// SetCutOff attaches whether a trial has lost only the calls in its CutOff.
-func (r Record) SetCutOff(t *Trial) {
-	if t != nil && t.CutOff != nil && t.CutOff.Calls == t.Misses.NotCompleted {
-		r[LostOnlyLongAnswersKey] = "true"
-	}
-}
-
 // FailsByEnd reports whether the trial misses its SLO only because of the calls in [Trial].CutOff.
 func (t *Trial) FailsByEnd(target *Target) bool {
 	return t.CutOff != nil && t.passesWithout(*t.CutOff, target)

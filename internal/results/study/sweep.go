@@ -167,9 +167,10 @@ func SchemaError(schema string, version int64, knownSchema string, knownVersion 
 		Remedy("Read the file with the release of Reprise that wrote it, or repeat the command that wrote it.")
 }
 
+const repeatTheCommand = "Repeat the sweep or the search to get the file back."
+
 func damagedFileError(path string, cause error) error {
-	return usererr.New("%s is not as Reprise wrote it, because %w", path, cause).
-		Remedy("Repeat the sweep or the search to get the file back.")
+	return usererr.New("%s is not as Reprise wrote it, because %w", path, cause).Remedy(repeatTheCommand)
 }
 
 // UnfinishedError is the error for a folder that has trials, but no results yet.

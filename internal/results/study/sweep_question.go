@@ -3,6 +3,8 @@ package study
 import (
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // SeedAxis is the axis whose values differ only by chance.
@@ -11,10 +13,19 @@ const SeedAxis = "seed"
 // IsLoadAxis reports whether an axis sets the load.
 func IsLoadAxis(axis string) bool { return FormatLoad(axis, 1, false) != "" }
 
-// LoadAxis returns the first axis that sets the load, or "".
+// LoadAxes returns the axes whose product is the load. Beside a rate, the concurrency is only a limit.
+func (s *Sweep) LoadAxes() []string {
+	hasRate := slices.Contains(s.Axes, "arrival.rate")
+	return lists.Filter(s.Axes, func(axis string) bool {
+		isLimit := hasRate && axis == "arrival.concurrency"
+		return IsLoadAxis(axis) && !isLimit
+	})
+}
+
+// LoadAxis returns the last of the [Sweep.LoadAxes], or "".
 func (s *Sweep) LoadAxis() string {
-	if i := slices.IndexFunc(s.Axes, IsLoadAxis); i >= 0 {
-		return s.Axes[i]
+	if axes := s.LoadAxes(); len(axes) > 0 {
+		return axes[len(axes)-1]
 	}
 	return ""
 }
@@ -80,7 +91,7 @@ func (r Record) IsOfSeries(axes, labels []string) bool {
 
 // LatencyLimit is a latency of a trial that its SLO limits.
 type LatencyLimit struct {
-	Column  string // of the trial's [Record]
+	Column  string // for [DetailedRecord.Number]
 	Name    string // such as "p99 TTFT"
 	LimitMs float64
 }
@@ -92,14 +103,14 @@ func (t *Target) LatencyName(latency string) string {
 
 // LimitsOf returns the known latencies of a trial that its SLO limits. A plain limit counts at the target's percentile,
 // unless classes or trials have limits of their own.
-func (s *Sweep) LimitsOf(r Record) (limits []LatencyLimit) {
+func (s *Sweep) LimitsOf(r *DetailedRecord) (limits []LatencyLimit) {
 	add := func(limit LatencyLimit) {
 		if !slices.ContainsFunc(limits, func(other LatencyLimit) bool { return other.Name == limit.Name }) {
 			limits = append(limits, limit)
 		}
 	}
 
-	for _, o := range r.Objectives().Sorted() {
+	for _, o := range r.Objectives.Sorted() {
 		add(LatencyLimit{Column: o.Label(), Name: o.Label(), LimitMs: o.LimitMs})
 	}
 	if sla := s.Target.SLA; sla != nil && sla.OwnTargets() == nil && !s.VariesSLO() {

@@ -21,8 +21,10 @@ func TailRanges(expected *metrics.Expected, objectives metrics.ObjectiveResults,
 	case expected == nil:
 		return ""
 	case ranges == "":
-	case expected.NearCapacity, expected.Unchecked:
+	case expected.NearCapacity:
 		ranges = "may be overloaded, so no range of latencies applies"
+	case expected.Unchecked:
+		ranges = "get no range of latencies here, because their spare capacity was not checked"
 	default:
 		ranges = "likely have " + ranges
 	}

@@ -37,11 +37,11 @@ func TestOnlyACheckedP99GetsARange(t *testing.T) {
 			want:       "may be overloaded, so no range of latencies applies",
 		},
 		{
-			name:       "ITL of a pair that may be near the capacity",
+			name:       "ITL of a pair whose spare capacity was not checked",
 			objectives: append(result("p99", "ttft"), result("p99", "itl")...),
 			pools:      pair,
 			expected:   metrics.Expected{Unchecked: true},
-			want:       "no range of latencies applies, and may pause decoding",
+			want:       "spare capacity was not checked, and may pause decoding",
 		},
 		{name: "another percentile", objectives: result("p99.9", "itl")},
 		{name: "another latency", objectives: result("p99", "e2e")},

@@ -228,6 +228,8 @@ func describeOpposing(c *compare.Result, opposing []compare.Figure, names sideNa
 	return clause + "."
 }
 
+const withinPredictionError = ", which is within the prediction error"
+
 const guessedTasksDoubt = ", but the recorder had to guess the tasks"
 
 // describeTotalTokens returns a sentence on the tokens of all calls, which no grouping into tasks changes. It returns
@@ -283,7 +285,7 @@ func doubtOf(c *compare.Result, f *compare.Figure, names sideNames) string {
 	case c.Base.LessWork != "":
 		return ", but " + names.base + " did less of the work"
 	case c.WithinModelError(f):
-		return ", which is within the prediction error"
+		return withinPredictionError
 	case isExact(c):
 		return ""
 	case !c.SameRequests && c.NoVerdict != "" && isLive:

@@ -170,12 +170,20 @@ func costEffect(c *compare.Result) (text string) {
 		switch {
 		case !c.SameWork, !hasMoved(c, &f):
 		case f.Summary == summarykey.ScalingUSD:
-			return "the cost of the run " + describeRatio(float64(f.Ratio))
+			return "the cost of the run " + describeCostChange(c, &f)
 		case f.Summary == summarykey.GPUHours:
-			text = "the GPU time " + describeRatio(float64(f.Ratio))
+			text = "the GPU time " + describeCostChange(c, &f)
 		}
 	}
 	return text
+}
+
+// describeCostChange is [describeRatio] for a figure, with the doubt of a change that the prediction cannot show.
+func describeCostChange(c *compare.Result, f *compare.Figure) string {
+	if c.WithinModelError(f) {
+		return describeRatio(float64(f.Ratio)) + withinPredictionError
+	}
+	return describeRatio(float64(f.Ratio))
 }
 
 // describeRatio turns new ÷ old into a phrase such as "rises by 20 %".

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/objective"
+	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -193,6 +194,23 @@ func (rep *Report) describeCheapest(systems []system) string {
 	if first.IsBatchJob() {
 		basis = " for the job"
 	}
-	return sorted[0].name + " costs least: " + page.Dollars(cost(sorted[0])) + basis +
+	text := sorted[0].name + " costs least: " + page.Dollars(cost(sorted[0])) + basis +
 		", against " + page.Dollars(cost(sorted[1])) + " for " + sorted[1].name
+
+	if isCloseCost(sorted[0].runs[0], sorted[1].runs[0], cost(sorted[1])/cost(sorted[0])) {
+		text += withinPredictionError
+	}
+	return text
+}
+
+// isCloseCost reports whether the ratio between the costs of two simulations is within the prediction error. The price
+// of a fixed fleet's hour is no prediction.
+func isCloseCost(a, b *run, ratio float64) bool {
+	isPredicted := a.IsBatchJob() || a.wasResized() || b.wasResized()
+	if a.IsLive() || b.IsLive() || !isPredicted {
+		return false
+	}
+
+	changesKey := func(key string) bool { return a.Setting(key).Raw != b.Setting(key).Raw }
+	return compare.ModelErrorBetween(a.Deployments(), b.Deployments(), changesKey).Covers(compare.PredictedLead(ratio))
 }

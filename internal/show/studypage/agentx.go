@@ -16,7 +16,7 @@ import (
 // agentXSweep shows the trials of the scenario agentx by that benchmark's figures.
 type agentXSweep struct {
 	axes    []string
-	records []study.Record // of the trials that have the figures
+	trials  []*ranking.Trial // those that have the figures
 	fastest study.Record
 	// The throughput is per GPU, unless a replay does not know its GPUs.
 	throughputKey, throughputUnit string
@@ -38,7 +38,7 @@ func (v *SweepView) agentX() *agentXSweep {
 	inRowOrder := slices.SortedFunc(slices.Values(order.Trials), func(a, b *ranking.Trial) int { return cmp.Compare(a.Index, b.Index) })
 	a := &agentXSweep{
 		axes:           v.Sweep.Axes,
-		records:        recordsOfTrials(inRowOrder),
+		trials:         inRowOrder,
 		fastest:        order.Leader().Record,
 		throughputKey:  order.Figure.Column(v.Sweep),
 		throughputUnit: "tok/s",
@@ -70,7 +70,7 @@ func (a *agentXSweep) columns(s *study.Sweep, inFull bool) []trialColumn {
 		columns = slices.Insert(columns, 0, trialColumn{"gpus", "GPUs", human.Short})
 	}
 	if inFull || s.HasSLO() {
-		columns = append(columns, sloColumns(&s.Target, a.records)...)
+		columns = append(columns, sloColumns(&s.Target, a.trials)...)
 	}
 
 	// Where the KV cache overflows, the hit rate falls and the TTFT rises.
@@ -94,9 +94,9 @@ func (a *agentXSweep) plot(key, speedKey, speedLabel string) page.Plot {
 	systemAxes := slices.DeleteFunc(slices.Clone(a.axes), func(axis string) bool { return axis == loadAxis })
 
 	var t tradeoff
-	for _, r := range a.records {
+	for _, r := range a.trials {
 		if speed := r.Number(speedKey); speed > 0 {
-			t.addPoint(systemAxes, r, operatingPoint{plotLabel: r[loadAxis], perUser: speed, perGPU: r.Number(a.throughputKey)})
+			t.addPoint(systemAxes, r.Record, operatingPoint{plotLabel: r.Record[loadAxis], perUser: speed, perGPU: r.Number(a.throughputKey)})
 		}
 	}
 

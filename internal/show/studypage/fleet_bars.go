@@ -10,6 +10,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -211,7 +212,7 @@ func fleetOfRecord(t study.Record) *study.Fleet {
 	f := &study.Fleet{
 		GPUs:       t.Number("gpus"),
 		USDPerHour: study.FiniteOrNil(t.Number("usd_per_hour")),
-		Result:     *t.Result(),
+		Result:     *(&study.DetailedRecord{Record: t}).Result(),
 	}
 	f.System = formatGPUs(f)
 	if gpu := t[tunable.GPU]; gpu != "" {
@@ -237,8 +238,8 @@ func costliestFailure(failed []study.Record, target *study.Target) fleetBar {
 	switch {
 	case costliest[study.BudgetColumn] != "": // its attainment is only a part of the verdict
 		b.remark = "misses the SLO"
-	case missesOnlyByOverload(costliest, target):
-		b.remark = costliest.Overload().MissReason()
+	case missesOnlyByOverload(&study.DetailedRecord{Record: costliest}, target):
+		b.remark = objective.Overload{}.MissReason()
 	case b.fleet.Attainment != nil:
 		b.remark = "SLO attainment " + human.Attainment(b.fleet.Deciding()) + ", but misses the SLO"
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -33,11 +35,11 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 		}
 
 		t.curves[i].points = append(t.curves[i].points, operatingPoint{
-			p.Label,
-			p.Layout,
-			p.PerUser,
-			p.PerGPU,
-			page.OrNaN(p.USDPerMillion),
+			tableLabel:    p.Label,
+			plotLabel:     p.Layout,
+			perUser:       p.PerUser,
+			perGPU:        p.PerGPU,
+			usdPerMillion: page.OrNaN(p.USDPerMillion),
 		})
 		t.hasPrices = t.hasPrices && p.USDPerMillion != nil
 	}
@@ -65,12 +67,12 @@ func frontierHeadline(r *study.Recommendation) string {
 	}
 	t := frontierTradeoff(points)
 	deciding, _ := t.byPools()
-	t.modelError = max(0, r.Sensitivity.Factor-1)
+	t.modelError = compare.ModelError{Keys: []string{tunable.GPU}, StatedFactor: max(1, r.Sensitivity.Factor)}
 	text := t.headline(cmp.Or(points[0].Model, "The model"), deciding)
 	if slices.ContainsFunc(t.comparedSpeeds(), func(speed float64) bool {
 		return len(t.equalAt(deciding, speed)) > 1
 	}) {
-		text += ". Costs within the model's error of " + roundedPercent(t.modelError) + " count as equal"
+		text += ". Costs within the model's error of " + roundedPercent(t.modelError.Factor()-1) + " count as equal"
 	}
 	return human.Join(". ", text, "A load that was not simulated may cost less")
 }

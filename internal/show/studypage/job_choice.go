@@ -15,10 +15,15 @@ func describeJobChoice(r *study.Recommendation) string {
 		return ""
 	}
 
-	total := func(f *study.Fleet) string { return page.Dollars(f.Job.CostWithStartup(choice.StartupMs)) }
-	return fmt.Sprintf("With an assumed start-up of %s, the job costs %s on this fleet, and %s on %s%s.",
-		human.Duration(choice.StartupMs), total(r.Best),
-		total(choice.CheapestByHour), fleetSize(choice.CheapestByHour), forAnHour(choice.CheapestByHour))
+	rival := choice.CheapestByHour
+	cost, rivalCost := r.Best.Job.CostWithStartup(choice.StartupMs), rival.Job.CostWithStartup(choice.StartupMs)
+	text := fmt.Sprintf("With an assumed start-up of %s, the job costs %s on this fleet, and %s on %s%s.",
+		human.Duration(choice.StartupMs), page.Dollars(cost), page.Dollars(rivalCost), fleetSize(rival), forAnHour(rival))
+
+	if isCloseLead(r.Best, rival, rivalCost/cost) {
+		text += " That lead is within the prediction error."
+	}
+	return text
 }
 
 // ofChosenType returns a suffix for "cheaper fleet" if the search has left the other GPU types, and otherwise "".

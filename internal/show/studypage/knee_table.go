@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/ranking"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -27,15 +28,15 @@ func searchEffort(s *study.Sweep, records []study.Record) string {
 // that misses it, and the metrics of the former.
 func (v *SweepView) searchedKneeTable() (t page.Table) {
 	s, records := v.Sweep, v.records
-	var kneeRecords []study.Record
+	var kneeTrials []*ranking.Trial
 	for _, k := range s.Knees {
-		kneeRecords = append(kneeRecords, recordAt(s.Axes, records, k.Labels, k.Meets))
+		kneeTrials = append(kneeTrials, trialAt(s.Axes, v.ranking.Trials, k.Labels, k.Meets))
 	}
 
 	// Leave out the columns without a value at any knee, and the GPUs if all trials have the same number.
-	columns := slices.DeleteFunc(withColumns(trialColumns(s, kneeRecords), v.rankedColumns()), func(c trialColumn) bool {
+	columns := slices.DeleteFunc(withColumns(trialColumns(s, kneeTrials), v.rankedColumns()), func(c trialColumn) bool {
 		sameForAll := page.All(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
-		return !c.knownIn(kneeRecords) || (c.key == "gpus" && sameForAll)
+		return !c.knownIn(kneeTrials) || (c.key == "gpus" && sameForAll)
 	})
 
 	t.Head = axisHeads(s.Axes[:len(s.Axes)-1])
@@ -69,25 +70,25 @@ func (v *SweepView) searchedKneeTable() (t page.Table) {
 
 		row = append(row, page.Cell{Text: meets}, page.Cell{Text: fails})
 		for _, c := range columns {
-			row = append(row, c.cell(kneeRecords[i]))
+			row = append(row, c.cell(kneeTrials[i]))
 		}
 		t.Add(row...)
 	}
 	return t
 }
 
-// recordAt returns the last trial of a series at a load, which is the longer run if there was one. It returns nil if
-// there is no such trial, or if load is nil.
-func recordAt(axes []string, records []study.Record, labels []string, load *float64) study.Record {
-	for _, r := range slices.Backward(records) {
-		if r.IsOfSeries(axes, labels) && load != nil && r.Number(axes[len(labels)]) == *load {
-			return r
+// trialAt returns the last trial of a series at a load, which is the longer run if there was one. It returns a trial
+// without a record if there is no such trial, or if load is nil.
+func trialAt(axes []string, trials []*ranking.Trial, labels []string, load *float64) *ranking.Trial {
+	for _, t := range slices.Backward(trials) {
+		if t.IsOfSeries(axes, labels) && load != nil && t.Number(axes[len(labels)]) == *load {
+			return t
 		}
 	}
-	return nil
+	return &ranking.Trial{}
 }
 
-// withoutSuperseded drops the trials of a search that met the SLO at a load above their series' confirmed knee.
-func withoutSuperseded(s *study.Sweep, records []study.Record) []study.Record {
-	return slices.DeleteFunc(slices.Clone(records), s.IsSuperseded)
+// standingTrials leaves out the trials of a search that met the SLO at a load above their series' confirmed knee.
+func (v *SweepView) standingTrials() []*ranking.Trial {
+	return trialsWhere(v.ranking.Trials, func(r study.Record) bool { return !v.Sweep.IsSuperseded(r) })
 }

@@ -13,13 +13,13 @@ import (
 // sweepOfDrafts returns three series that all sustain a concurrency of 8. The second has the lowest TPOT.
 func sweepOfDrafts() (s *study.Sweep, records []study.Record) {
 	s = &study.Sweep{Axes: []string{tunable.DraftTokens, "arrival.concurrency"}, VariesDrafts: true}
-	for i, tpotMs := range []string{"5", "3", "4"} {
+	for i, e2eMs := range []string{"5", "3", "4"} {
 		labels := []string{fmt.Sprint(i + 1)}
 		s.Knees = append(s.Knees, study.Knee{Labels: labels, Meets: new(8.0)})
 		s.Points = append(s.Points, study.Point{Labels: labels, Load: new(8.0), Expected: &metrics.Expected{}})
 		records = append(records, study.Record{
 			s.Axes[0]: labels[0], s.Axes[1]: "8",
-			"status": "ok", "meets": "true", summarykey.MeanTPOTMs: tpotMs,
+			"status": "ok", "meets": "true", summarykey.MeanE2EMs: e2eMs,
 		})
 	}
 	return s, records

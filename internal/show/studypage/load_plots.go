@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/ranking"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -101,7 +102,7 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 }
 
 // sweepPlots shows each series of a sweep against its load. The one with the highest knee gets the bands.
-func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDigest) []page.Plot {
+func sweepPlots(sweep *study.Sweep, trials []*ranking.Trial, expected rangesByDigest) []page.Plot {
 	chart := loadChart{
 		target:     &sweep.Target,
 		kneeName:   "knee",
@@ -112,7 +113,7 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 	}
 
 	key := sweep.Target.FigureOf
-	attainmentKey := attainmentColumn(&sweep.Target, records).key
+	attainmentKey := attainmentColumn(&sweep.Target, recordsOfTrials(trials)).key
 	highestKnee := 0.0
 	for _, knee := range sweep.Knees {
 		if len(knee.Labels) != len(sweep.Axes)-1 {
@@ -131,15 +132,15 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 			highestKnee, chart.bandedIndex = *knee.Meets, len(chart.series)
 		}
 
-		for _, r := range records {
-			if r["status"] == string(study.OK) && r.IsOfSeries(sweep.Axes, knee.Labels) {
+		for _, r := range trials {
+			if hasRun(r.Record) && r.IsOfSeries(sweep.Axes, knee.Labels) {
 				values := [...]float64{
 					r.Number(key("ttft")),
 					r.Number(key("tpot")),
 					r.Number(key("e2e_latency")),
 					r.Number(attainmentKey),
 				}
-				series.points = append(series.points, loadPoint{r.Number(loadAxis), values, expected[r["digest"]], r.Objectives()})
+				series.points = append(series.points, loadPoint{r.Number(loadAxis), values, expected[r.Record["digest"]], r.Objectives})
 			}
 		}
 		for _, p := range sweep.Points {

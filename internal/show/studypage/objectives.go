@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/ranking"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -49,19 +50,19 @@ func distinctObjectives(results metrics.ObjectiveResults) (distinct metrics.Obje
 
 // sloColumns returns the columns by which trials meet the target: one for each objective, and the attainment with the
 // latencies at its percentile. Under objectives alone, the attainment appears only if requests failed.
-func sloColumns(target *study.Target, records []study.Record) (columns []trialColumn) {
+func sloColumns(target *study.Target, trials []*ranking.Trial) (columns []trialColumn) {
 	var results metrics.ObjectiveResults
-	for _, r := range records {
-		results = append(results, r.Objectives()...)
+	for _, trial := range trials {
+		results = append(results, trial.Objectives...)
 	}
 	for _, r := range distinctObjectives(results) {
 		columns = append(columns, trialColumn{r.Label(), r.Label(), human.Duration})
 	}
 
-	attainment := attainmentColumn(target, records)
+	attainment := attainmentColumn(target, recordsOfTrials(trials))
 	if target.SLA.OnlyObjectives() {
 		attainment.name = "served"
-		if slices.ContainsFunc(records, func(r study.Record) bool { return r.Result().ShowsAttainment(target.SLA) }) {
+		if slices.ContainsFunc(trials, func(t *ranking.Trial) bool { return t.Result().ShowsAttainment(target.SLA) }) {
 			columns = append(columns, attainment)
 		}
 		return columns
@@ -79,24 +80,24 @@ func sloColumns(target *study.Target, records []study.Record) (columns []trialCo
 
 // missesOnlyByOverload reports whether a trial that started misses the SLO although its objectives and its
 // attainment are within their limits. results.csv has no column for the cause.
-func missesOnlyByOverload(r study.Record, target *study.Target) bool {
+func missesOnlyByOverload(r *study.DetailedRecord, target *study.Target) bool {
 	result := r.Result()
 	isWithinLimits := !result.Objectives.Missed() && target.Reaches(page.OrNaN(result.Lowest))
-	return isWithinLimits && r["meets"] == "false" && r["reason"] != study.WouldNotStart && !missesWhenRepeated(r)
+	return isWithinLimits && r.Record["meets"] == "false" && r.Record["reason"] != study.WouldNotStart && !missesWhenRepeated(r.Record)
 }
 
 // describeKneeMiss says what misses at the first load that fails, since a percentile can jump from far below its limit.
 // It returns "" if the attainment decides.
-func describeKneeMiss(s *study.Sweep, records []study.Record, knee *study.Knee) string {
-	failed := recordAt(s.Axes, records, knee.Labels, knee.Fails)
+func describeKneeMiss(s *study.Sweep, trials []*ranking.Trial, knee *study.Knee) string {
+	failed := trialAt(s.Axes, trials, knee.Labels, knee.Fails)
 	var why string
-	switch results := failed.Objectives(); {
+	switch results := failed.Objectives; {
 	case results.Missed():
 		why = results.Tightest().String()
-	case failed["status"] == string(study.Aborted):
-		why = failed["reason"]
-	case missesOnlyByOverload(failed, &s.Target) && !failed.Overload().IsAtLimit: // the headline names the limit
-		why = failed.Overload().MissReason()
+	case failed.Record["status"] == string(study.Aborted):
+		why = failed.Record["reason"]
+	case missesOnlyByOverload(&failed.DetailedRecord, &s.Target) && !failed.Overload.IsAtLimit: // the headline names the limit
+		why = failed.Overload.MissReason()
 	default:
 		return ""
 	}

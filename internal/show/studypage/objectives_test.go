@@ -21,11 +21,12 @@ func TestATrialWithObjectivesSaysWhyItDoesNotPass(t *testing.T) {
 	} {
 		r := study.Record{"meets": c.meets, "arrival.rate": "3", study.LowestColumn: "1"}
 		limit := metrics.Objective{Metric: "ttft", Statistic: "mean", LimitMs: 1}
-		r.SetObjectives(metrics.ObjectiveResults{{Objective: limit, ValueMs: c.used, BudgetUsed: c.used}})
+		results := metrics.ObjectiveResults{{Objective: limit, ValueMs: c.used, BudgetUsed: c.used}}
+		trials := viewOf(sweep, []study.DetailedRecord{{Record: r, Objectives: results}}).ranking.Trials
 
-		note := describeKneeMiss(sweep, []study.Record{r}, &study.Knee{Fails: new(3.0)})
+		note := describeKneeMiss(sweep, trials, &study.Knee{Fails: new(3.0)})
 
-		expect.Equal(t, "cell", verdictCell(sweep, viewOfRecords(sweep, []study.Record{r}).ranking.Trials[0]).Text, c.cell)
+		expect.Equal(t, "cell", verdictCell(sweep, trials[0]).Text, c.cell)
 		expect.Equal(t, "note", note, c.note)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/ranking"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -78,25 +79,25 @@ func (v *SweepView) opening(expected rangesByDigest) *page.Opening {
 	r := shown.Record
 	opening.Answer.Reasons = append(opening.Answer.Reasons, "The figures below are of "+name+".")
 	opening.Answer.Range = human.Join(" ", page.RangeOf(expected[r["digest"]]), slowerKneeNote(s, r))
-	opening.Tiles = trialTiles(s, r)
+	opening.Tiles = trialTiles(s, shown)
 	return opening
 }
 
 // trialTiles shows the result, the cost and the latencies of a trial of a sweep.
-func trialTiles(s *study.Sweep, r study.Record) (tiles []page.Tile) {
+func trialTiles(s *study.Sweep, r *ranking.Trial) (tiles []page.Tile) {
 	// If each trial has its own SLO, the latency tiles show no bounds.
 	target := s.Target
 	if s.VariesSLO() {
 		target.SLA = nil
 	}
 
-	latencyTiles := trialLatencies(r, &target)
+	latencyTiles := trialLatencies(r.Record, &target)
 	if result := r.Result(); result.Objectives != nil {
 		tiles = objectiveTiles(result, &s.Target)
 		latencyTiles = nil
 	} else if attainment := result.Deciding(); !math.IsNaN(attainment) {
 		tiles = []page.Tile{page.AttainmentTile(&attainment, true)}
-		if column := attainmentColumn(&s.Target, []study.Record{r}); column.key == study.LowestColumn {
+		if column := attainmentColumn(&s.Target, []study.Record{r.Record}); column.key == study.LowestColumn {
 			tiles[0].Remark = column.name
 		}
 	}

@@ -50,9 +50,9 @@ func OpenStudy(result stored.Result) (*Study, error) {
 
 	var s storedSweep
 	err = study.Read(result.Path(study.SweepFile), study.SweepSchema, &s)
-	s.completeRecords(records)
-	attachTrials(records, result.Path(study.TrialsDir))
-	return newSweepStudy(viewOfRecords(&s.Sweep, records), rangesOf(s.Rows)), err
+	detailed := study.WithDetails(records, s.Rows)
+	addStoredTrials(detailed, result.Path(study.TrialsDir))
+	return newSweepStudy(viewOf(&s.Sweep, detailed), rangesOf(s.Rows)), err
 }
 
 // restoreOverloads reads from the stored trials what is overloaded in the fleets whose misses a report explains.
@@ -111,7 +111,7 @@ func newSweepStudy(view *SweepView, expected rangesByDigest) *Study {
 		page.MemoryBars("", 1, sweep.Deployments),
 	)
 
-	trials := lists.Filter(view.ranking.Trials, func(t *ranking.Trial) bool { return !sweep.IsSuperseded(t.Record) })
+	trials := view.standingTrials()
 	records := recordsOfTrials(trials)
 	if agentX := view.agentX(); agentX != nil {
 		s.frontierPlots = agentX.plots()
@@ -123,7 +123,7 @@ func newSweepStudy(view *SweepView, expected rangesByDigest) *Study {
 			"Each point is labelled with its "+study.ShortAxis(tradeoffLoadAxis(sweep.Axes, records))+".")
 	}
 
-	if series := draftSeriesOf(sweep, records); len(series) > 0 {
+	if series := draftSeriesOf(sweep, trials); len(series) > 0 {
 		s.frontierPlots = slices.Insert(s.frontierPlots, 0, draftsPlot(series))
 		s.opening.First = s.frontierSection("Speed against the number of draft tokens", "")
 	}
@@ -131,7 +131,7 @@ func newSweepStudy(view *SweepView, expected rangesByDigest) *Study {
 	if p := costPlot(sweep, records, view.ranking.Cost); p.Series != nil {
 		s.plots = append(s.plots, p)
 	}
-	s.plots = append(sweepPlots(sweep, records, expected), s.plots...)
+	s.plots = append(sweepPlots(sweep, trials, expected), s.plots...)
 	return s
 }
 

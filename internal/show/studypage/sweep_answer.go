@@ -2,8 +2,8 @@ package studypage
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -25,6 +25,8 @@ type sweepAnswer struct {
 	warming  []string // paragraphs on the setups that were still warming up
 
 	namesLimit bool // the headline says that arrivals queue at the concurrency limit
+
+	doubtedLeads []string // those that a sentence has called too close, as "of A over B"
 }
 
 // String returns the first paragraph.
@@ -49,25 +51,28 @@ func (v *SweepView) answer() sweepAnswer {
 	s := v.Sweep
 	answer := v.answerOfGrid()
 	if !answer.namesLimit {
-		answer.addDetails(describeQueuesAtLimit(s, v.records))
+		answer.addDetails(describeQueuesAtLimit(s, v.ranking.Trials))
 	}
 	if t := sweepTradeoff(s, v.ranking.Trials); t != nil && v.agentX() == nil {
 		if costs := t.sweepHeadline(s, v.records); costs != "" { // it may begin with a name, which keeps its case
 			answer.addDetails(costs + ".")
+			v.doubtTradeoff(&answer, t)
 		}
 	}
 
 	if special := v.specialAnswer(); special.headline != "" {
 		if s.HasSLO() {
 			special.addDetails(answer.String())
+			special.doubtedLeads = append(special.doubtedLeads, answer.doubtedLeads...)
 		}
 		answer = special
 	}
+	v.doubtChoice(&answer)
 
 	if s.HasVerdicts() {
 		answer.addDetails(describeShortTrial(s), describeLuck(s), describeLackOfSlots(s))
 	}
-	answer.warming = describeWarming(s, v.records)
+	answer.warming = describeWarming(s, v.standingTrials())
 	if s.HasVerdicts() && missesByShortAnswers(s) {
 		answer.warning = "Short answers count as misses, unless you add --force none."
 	}
@@ -114,13 +119,14 @@ func (v *SweepView) answerOfGrid() sweepAnswer {
 func (v *SweepView) specialAnswer() (answer sweepAnswer) {
 	s := v.Sweep
 	var leader *ranking.Trial
-	if series := draftSeriesOf(s, v.records); len(series) > 0 {
+	if series := draftSeriesOf(s, v.ranking.Trials); len(series) > 0 {
 		answer.headline = v.draftsHeadline(series)
-		answer.addDetails(draftsAdvice(series))
+		answer.addDetails(describeStartOfDrafts(series), describeQueueOfDrafts(series), v.doubtDrafts(&answer, series))
 		leader = v.leaderOfDrafts(series)
 	} else if agentX := v.agentX(); agentX != nil && !s.IsSearched() {
 		answer.headline = agentX.headline()
 		leader = v.ranking.AgentX.Leader()
+		answer.addDetails(v.doubtLeads(&answer, "", leader, ranking.CloseRivalsIn(v.ranking.AgentX.Figure, leader, v.ranking.AgentX.Trials)))
 	}
 
 	if leader != nil && !s.HasSLO() {
@@ -132,16 +138,12 @@ func (v *SweepView) specialAnswer() (answer sweepAnswer) {
 // leaderOfDrafts returns a trial that the headline on drafts names: the chosen one if it does, and else the first.
 func (v *SweepView) leaderOfDrafts(series []draftSeries) *ranking.Trial {
 	for _, one := range series[:min(len(series), maxNamedDraftSeries)] {
-		if fastest, _ := one.fastest(); v.trialOf(fastest) == v.ranking.Chosen() {
+		if fastest, _ := one.fastest(); fastest == v.ranking.Chosen() {
 			return v.ranking.Chosen()
 		}
 	}
 	fastest, _ := series[0].fastest()
-	return v.trialOf(fastest)
-}
-
-func (v *SweepView) trialOf(record study.Record) *ranking.Trial {
-	return v.ranking.Trials[slices.IndexFunc(v.records, func(r study.Record) bool { return maps.Equal(r, record) })]
+	return fastest
 }
 
 // throughputAnswer is for several numbers of clients without an SLO. It names the peak of the throughput, and what that
@@ -153,31 +155,31 @@ func (v *SweepView) throughputAnswer() sweepAnswer {
 		subject = "Of the loads that were reached, output throughput"
 	}
 
-	peak, loadAxis := leader.Record, s.LoadAxis()
+	peak, loadAxis := leader, s.LoadAxis()
 	tpot := latencyFigure(&s.Target, "tpot")
 	headline := fmt.Sprintf("%s is highest %s%s: %s", subject,
 		v.placeOfTrial(leader).Where(), inParentheses(describeFailure(s, leader)), throughputFigure.valueIn(peak))
 	if tpot.isKnownIn(peak) {
 		headline += ", with a " + tpot.name + " of " + tpot.valueIn(peak)
-		lowest := slices.MinFunc(seriesOf(s, lists.Filter(v.records, tpot.isKnownIn), peak), byColumn(loadAxis))
+		lowest := slices.MinFunc(seriesOf(s, lists.Filter(v.ranking.Trials, tpot.isKnownIn), peak), byColumn(loadAxis))
 		if tpot.valueIn(lowest) != tpot.valueIn(peak) {
-			headline += " (" + tpot.valueIn(lowest) + " " + placeOf(s, []string{loadAxis}, lowest).Where() + ")"
+			headline += " (" + tpot.valueIn(lowest) + " " + placeOf(s, []string{loadAxis}, lowest.Record).Where() + ")"
 		}
 	}
 
 	answer := sweepAnswer{headline: headline}
-	answer.addDetails(v.doubtSpeed(leader), v.describeLeftOut(), v.describeChoice(leader))
+	answer.addDetails(v.doubtSpeed(&answer, leader), v.describeLeftOut(), v.describeChoice(leader))
 	return answer
 }
 
 // describeWarming says which setups were still warming up, if the sweep has several. Of a series of loads, the highest
 // that passes counts, or all if none does.
-func describeWarming(s *study.Sweep, records []study.Record) []string {
+func describeWarming(s *study.Sweep, standing []*ranking.Trial) []string {
 	setupAxes := lists.Filter(withoutSeed(s.Axes), func(axis string) bool { return !study.IsLoadAxis(axis) })
 	var names []string
-	trialsByName := map[string][]study.Record{}
-	for _, r := range lists.Filter(withoutSuperseded(s, records), hasStarted) {
-		name := nameInList(placeOf(s, setupAxes, r))
+	trialsByName := map[string][]*ranking.Trial{}
+	for _, r := range trialsWhere(standing, hasStarted) {
+		name := nameInList(placeOf(s, setupAxes, r.Record))
 		if trialsByName[name] == nil {
 			names = append(names, name)
 		}
@@ -190,13 +192,13 @@ func describeWarming(s *study.Sweep, records []study.Record) []string {
 	var setups []warming.Setup
 	for _, name := range names {
 		trials := trialsByName[name]
-		if passing := lists.Filter(trials, meetsSLO); len(passing) > 0 && s.LoadAxis() != "" {
-			trials = atLoadOf(s, passing, slices.MaxFunc(passing, byColumn(s.LoadAxis())))
+		if passing := trialsWhere(trials, meetsSLO); len(passing) > 0 && s.LoadAxis() != "" {
+			trials = atLoadOf(passing, slices.MaxFunc(passing, byColumn(s.LoadAxis())))
 		}
 
 		setup := warming.Setup{Name: name}
 		for _, r := range trials {
-			signs := cmp.Or(r[summarykey.Warming], "null")
+			signs, _ := json.Marshal(r.Warming) // its numbers are finite
 			setup.Summaries = append(setup.Summaries, fmt.Appendf(nil, "{%q:%s}", summarykey.Warming, signs))
 		}
 		setups = append(setups, setup)
@@ -214,21 +216,22 @@ func varies(records []study.Record, column string) bool {
 }
 
 // byColumn orders trials by a rising number.
-func byColumn(column string) func(a, b study.Record) int {
-	return func(a, b study.Record) int { return cmp.Compare(a.Number(column), b.Number(column)) }
+func byColumn(column string) func(a, b *ranking.Trial) int {
+	return func(a, b *ranking.Trial) int { return cmp.Compare(a.Number(column), b.Number(column)) }
 }
 
 // seriesOf returns the trials that differ from one trial only in their load.
-func seriesOf(s *study.Sweep, records []study.Record, trial study.Record) []study.Record {
-	return lists.Filter(records, func(r study.Record) bool {
-		return !slices.ContainsFunc(withoutLoad(s), func(axis string) bool { return r[axis] != trial[axis] })
+func seriesOf(s *study.Sweep, trials []*ranking.Trial, trial *ranking.Trial) []*ranking.Trial {
+	return trialsWhere(trials, func(r study.Record) bool {
+		return !slices.ContainsFunc(withoutLoad(s), func(axis string) bool { return r[axis] != trial.Record[axis] })
 	})
 }
 
 // atLoadOf returns the trials that have the load of one trial.
-func atLoadOf(s *study.Sweep, records []study.Record, trial study.Record) []study.Record {
-	loadAxis := s.LoadAxis()
-	return lists.Filter(records, func(r study.Record) bool { return r[loadAxis] == trial[loadAxis] })
+func atLoadOf(trials []*ranking.Trial, trial *ranking.Trial) []*ranking.Trial {
+	return lists.Filter(trials, func(t *ranking.Trial) bool {
+		return cmp.Compare(t.Value(ranking.Load), trial.Value(ranking.Load)) == 0
+	})
 }
 
 func withoutLoad(s *study.Sweep) []string {

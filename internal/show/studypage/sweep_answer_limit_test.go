@@ -3,7 +3,6 @@ package studypage
 import (
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
@@ -16,9 +15,9 @@ func TestASweepBlamesNoFleetForAQueueAtTheLimit(t *testing.T) {
 		4            true  1          1                 200
 		6            true  1          1                 300
 		8            false 1          1                 400`)
-	records[1].SetFindings(metrics.Findings{{Code: "concurrency_cap"}})
-	records[2].SetFindings(metrics.Findings{{Code: "overload"}, {Code: "concurrency_cap"}})
-	records[2].SetOverload(objective.Overload{IsAtLimit: true, Limit: 32})
+	records[1]["findings"] = "concurrency_cap"
+	records[2]["findings"] = "overload,concurrency_cap"
+	records[2]["queued_at_limit"] = "32"
 
 	for name, c := range map[string]struct {
 		target  study.Target

@@ -21,13 +21,15 @@ func (v *SweepView) kneesAnswer() (answer sweepAnswer) {
 	case len(knees) == 1 && len(passing) == 0:
 		answer = v.noKneeAnswer(&knees[0].Knee)
 	case len(knees) == 1:
-		answer = oneKneeAnswer(s, v.records, &knees[0].Knee)
+		answer = oneKneeAnswer(s, v.ranking.Trials, &knees[0].Knee)
 		answer.addDetails(v.describeChoice(knees[0].Trial))
 	case len(passing) == 0:
 		return v.setupsAnswer()
 	default:
 		answer.headline = describeKnees(s, passing, len(knees))
-		answer.addDetails(v.doubtKnees(), describeSetupsWithoutKnee(s, knees), v.describeChoiceAmongKnees(), v.describeKneeCosts())
+		v.doubtKnees(&answer)
+		answer.addDetails(describeSetupsWithoutKnee(s, knees), v.describeChoiceAmongKnees(), v.describeKneeCosts())
+		v.doubtKneeCosts(&answer)
 	}
 
 	if missesLater := s.Findings.Has("later_traffic"); missesLater && len(knees) == 1 {
@@ -63,7 +65,7 @@ func (v *SweepView) describeKneeCosts() string {
 
 	s, cost := v.Sweep, figureOf(v.Sweep, costs.Figure)
 	describe := func(trial *ranking.Trial) string {
-		return placeOf(s, withoutLoad(s), trial.Record).Where() + inParentheses(cost.valueIn(trial.Record))
+		return placeOf(s, withoutLoad(s), trial.Record).Where() + inParentheses(cost.valueIn(trial))
 	}
 	return "At these loads, a million output tokens cost least " + describe(costs.Leader()) + " and most " + describe(costs.Worst()) + "."
 }
@@ -79,8 +81,9 @@ func placeOfSetup(s *study.Sweep, k *study.Knee) study.Place {
 
 // oneKneeAnswer gives the highest load of a sweep's only setup, with the figures there, and what ends the series.
 // Some load must pass.
-func oneKneeAnswer(s *study.Sweep, records []study.Record, k *study.Knee) (answer sweepAnswer) {
-	trial := recordAt(s.Axes, records, k.Labels, k.Meets)
+func oneKneeAnswer(s *study.Sweep, trials []*ranking.Trial, k *study.Knee) (answer sweepAnswer) {
+	records := recordsOfTrials(trials)
+	trial := trialAt(s.Axes, trials, k.Labels, k.Meets)
 	load := sweptUnit(s).format(*k.Meets)
 	isOnlyLoad := !varies(records, s.Axes[len(s.Axes)-1])
 	opening, failsAt := "The SLO is met up to "+load, ", and missed at "
@@ -96,7 +99,7 @@ func oneKneeAnswer(s *study.Sweep, records []study.Record, k *study.Knee) (answe
 	}
 	answer.headline = opening + quoteResult(s, trial)
 
-	overload := recordAt(s.Axes, records, k.Labels, k.Fails).Overload()
+	overload := trialAt(s.Axes, trials, k.Labels, k.Fails).Overload
 	answer.namesLimit = overload.IsAtLimit
 	switch {
 	case overload.IsAtLimit && !s.HasSLO():
@@ -116,7 +119,7 @@ func oneKneeAnswer(s *study.Sweep, records []study.Record, k *study.Knee) (answe
 	}
 
 	if s.IsSearched() && s.Target.SLA.HasObjectives() {
-		answer.addDetails(describeKneeMiss(s, records, k))
+		answer.addDetails(describeKneeMiss(s, trials, k))
 	}
 	return answer
 }
@@ -143,9 +146,9 @@ func (v *SweepView) noKneeAnswer(k *study.Knee) sweepAnswer {
 	}
 
 	load := sweptUnit(s).format(*k.Fails)
-	failed := recordAt(s.Axes, records, k.Labels, k.Fails)
+	failed := trialAt(s.Axes, v.ranking.Trials, k.Labels, k.Fails)
 	headline := "The SLO is missed at " + load
-	if !s.HasSLO() && failed.Overload().IsAtLimit {
+	if !s.HasSLO() && failed.Overload.IsAtLimit {
 		headline = "The run falls behind at " + load
 	} else if !s.HasSLO() {
 		headline = "The fleet does not keep up with " + load
@@ -153,12 +156,12 @@ func (v *SweepView) noKneeAnswer(k *study.Knee) sweepAnswer {
 
 	loadAxis := s.Axes[len(s.Axes)-1]
 	isException := func(r study.Record) bool { return r.Number(loadAxis) < *k.Fails || meetsSLO(r) }
-	if varies(records, loadAxis) && !slices.ContainsFunc(withoutSuperseded(s, records), isException) {
+	if varies(records, loadAxis) && !slices.ContainsFunc(recordsOfTrials(v.standingTrials()), isException) {
 		headline = "Even " + load + " " + wordsForTarget(s).misses
 	}
 
 	answer := sweepAnswer{headline: human.Join(": ", headline, describeMiss(s, failed))}
-	answer.namesLimit = failed.Overload().IsAtLimit && missesByOverload(s, failed)
+	answer.namesLimit = failed.Overload.IsAtLimit && missesByOverload(s, failed)
 	if hasLowerLoad(s, k, *k.Fails) {
 		answer.addDetails("No lower load passes.")
 	}

@@ -33,7 +33,7 @@ func TestASweepOfLoadsOpensWithTheHighestThatPasses(t *testing.T) {
 		1            true  1          200         100
 		1500         true  0.995      900         3000
 		2000         false 0.5        4000        3100`)
-	records[2].SetFindings(metrics.Findings{{Code: "overload"}})
+	records[2]["findings"] = "overload"
 
 	for _, c := range []struct {
 		name    string
@@ -98,8 +98,8 @@ func TestASweepOfLoadsOpensWithTheHighestThatPasses(t *testing.T) {
 			name: "lost requests are no overload",
 			knee: study.Knee{Fails: new(2.0)},
 			records: recordsOf(`
-				arrival.rate meets num_requests completed_requests
-				2            false 2000         1990`),
+				arrival.rate meets num_requests completed_requests findings
+				2            false 2000         1990               not_completed`),
 			want: "The fleet does not keep up with 2 requests/s: only 1,990 of 2,000 requests completed.",
 		},
 	} {
@@ -233,9 +233,9 @@ func TestThePeakIsTheLowestLoadThatWasReachedOnAPlateau(t *testing.T) {
 
 func TestASetupThatLostRequestsWinsNoRanking(t *testing.T) {
 	records := recordsOf(`
-		latency.gpu meets mean_ttft_ms num_requests completed_requests
-		a           false 50           800          450
-		b           false 60           800          500
+		latency.gpu meets mean_ttft_ms num_requests completed_requests findings
+		a           false 50           800          450                rejected
+		b           false 60           800          500                rejected
 		c           true  100          800          800
 		d           true  200          800          800`)
 	s := &study.Sweep{Axes: []string{tunable.GPU}}
@@ -254,7 +254,7 @@ func TestASetupThatCutOutputsShortHasNoPeakOfThroughput(t *testing.T) {
 		short       64                  false 3000
 		whole       8                   true  300
 		whole       64                  true  2000`)
-	attachSigns(records[1], metrics.Findings{{Code: "clipped"}}, nil)
+	records[1]["findings"] = "clipped"
 	s := &study.Sweep{Axes: []string{tunable.GPU, concurrencyAxis}}
 
 	expectAnswer(t, "answer", s, records, "Output throughput is highest on whole at concurrency 64: 2,000 tok/s. "+
@@ -273,9 +273,8 @@ func TestRequestsThatThePlannedEndCutsOffAreNotLost(t *testing.T) {
 		"failed":      {findings: metrics.Findings{{Code: "not_completed"}}, want: 60},
 		"no findings": {},
 	} {
-		record := study.Record{summarykey.NumRequests: "800", study.CompletedColumn: "740"}
-
-		attachSigns(record, c.findings, nil)
+		counts := study.Record{summarykey.NumRequests: "800", study.CompletedColumn: "740"}
+		record := study.DetailedRecord{Record: counts, Findings: c.findings}
 
 		expect.Equal(t, name, record.LostRequests(), c.want)
 	}
@@ -458,7 +457,7 @@ func TestThePageOfGeneratedTrafficCountsRequests(t *testing.T) {
 		records := recordsOf(axis + " meets p99_ttft_ms\n1 true 100\n2 true 200")
 
 		wantAll(t, sweepTitle(s, records), want[0])
-		expect.Equal(t, axis, sweepPlots(s, records, nil)[0].X.Label, want[1])
+		expect.Equal(t, axis, sweepPlots(s, viewOfRecords(s, records).ranking.Trials, nil)[0].X.Label, want[1])
 	}
 }
 
@@ -468,11 +467,12 @@ func TestASweepSaysWhichSetupWasStillWarmingUp(t *testing.T) {
 		cluster.router.mode meets attainment
 		a                   false 0.9
 		b                   false 0.5`)
-	attachSigns(records[1], nil, &metrics.Warming{LateInstances: 2, Instances: 4})
+	detailed := withDetails(records)
+	detailed[1].Warming = &metrics.Warming{LateInstances: 2, Instances: 4}
 
-	wantAll(t, viewOfRecords(s, records).Screen(false)[1].Note, "router b was still warming up: 2 of 4 instances")
-	wantAll(t, fmt.Sprint(viewOfRecords(s, records).opening(nil).Answer), "router b was still warming up")
-	wantNone(t, fmt.Sprint(viewOfRecords(s, records[1:]).Screen(false)), "warming")
+	wantAll(t, viewOf(s, detailed).Screen(false)[1].Note, "router b was still warming up: 2 of 4 instances")
+	wantAll(t, fmt.Sprint(viewOf(s, detailed).opening(nil).Answer), "router b was still warming up")
+	wantNone(t, fmt.Sprint(viewOf(s, detailed[1:]).Screen(false)), "warming")
 }
 
 func TestTheFleetRowLeavesOutWhatTheTableVaries(t *testing.T) {
@@ -505,4 +505,20 @@ func TestTheJSONOfASweepGivesTheHeadlineOfItsScreen(t *testing.T) {
 	mustSucceed(t, err)
 	expect.Equal(t, "headline", headline, "3 of 4 runs meet the SLO, and their attainment is 100.0 %")
 	wantAll(t, NewSweepView(s).Screen(false)[0].Title, headline)
+}
+
+func TestTheClosestSetupIsQuotedByTheFigureInWhichItIsClosest(t *testing.T) {
+	s := &study.Sweep{Axes: []string{tunable.GPU}, Target: ttftWithinOneSecond}
+
+	for ttftMsOfB, want := range map[string]string{
+		"1700": "attainment is 73.9 % (99 % required)",
+		"5000": "p99 TTFT is 3.30 s (limit 1 s)",
+	} {
+		records := recordsOf(`
+			latency.gpu meets attainment p99_ttft_ms
+			a           false 0.739      3300
+			b           false 0.583      ` + ttftMsOfB)
+
+		expectAnswer(t, ttftMsOfB, s, records, "No setup meets the SLO: the closest is a, where "+want+".")
+	}
 }

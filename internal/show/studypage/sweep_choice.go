@@ -14,8 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-const fullWorkPhrase = "every request served in full"
-
 // RowToRepeat returns the row for the configuration in a sweep's folder, and words for it and for the reason of its
 // choice. If the seed varies, the row has the first. It is nil if no trial passes.
 func (v *SweepView) RowToRepeat() (row *study.Row, name string) {
@@ -69,7 +67,7 @@ func (v *SweepView) nameChoice(axes []string) string {
 		criteria = append(criteria, criterion)
 	}
 	if choice.MovedToPeak {
-		isLoad := func(name string) bool { return name == nameLoadCriterion(s) }
+		isLoad := func(name string) bool { return name == nameCriterion(s, ranking.Load) }
 		criteria = append(slices.DeleteFunc(criteria, isLoad), "peak throughput")
 	}
 
@@ -83,25 +81,19 @@ func (v *SweepView) nameChoice(axes []string) string {
 	return cmp.Or(placeOf(s, axes, choice.Trial.Record).Name(), "this setup") + inParentheses(strings.Join(reasons, "; "))
 }
 
-// nameLoadCriterion names the axis if several set the load, because the choice maximizes only one of them.
-func nameLoadCriterion(s *study.Sweep) string {
-	if len(lists.Filter(s.Axes, study.IsLoadAxis)) > 1 {
-		return "highest passing " + study.ShortAxis(s.LoadAxis())
-	}
-	return "highest passing load"
-}
-
 func nameCriterion(s *study.Sweep, figure ranking.Figure) string {
 	switch {
+	case figure == ranking.Load && s.HasSLO():
+		return "highest passing load"
 	case figure == ranking.Load:
-		return nameLoadCriterion(s)
-	case figure == ranking.FullWork:
+		return "highest sustainable load"
+	case figure == ranking.Work:
 		return "completed work"
 	case figure == ranking.TokenCost:
 		return "cost per token"
-	case figure == ranking.Score && s.Target.SLA.HasObjectives():
+	case figure == ranking.UsedBudget && s.Target.SLA.HasObjectives():
 		return "margin to the SLO"
-	case figure == ranking.Score:
+	case figure == ranking.UsedBudget:
 		return "attainment"
 	}
 	return figureOf(s, figure).name
@@ -114,19 +106,19 @@ func (v *SweepView) describeChoice(leader *ranking.Trial) string {
 	switch {
 	case chosen == nil, v.ranking.VariesSeed:
 		return ""
-	case choice.IsDecidedBy(ranking.FullWork): // no other sentence says so
+	case choice.IsDecidedBy(ranking.Work): // no other sentence says so
 	case chosen.IsAtSamePoint(leader):
-		return ""
+		return v.describeLoss()
 	case leader == nil && (len(choice.Rivals) == 1 || !v.hasVisibleLead()):
-		return ""
+		return v.describeLoss()
 	}
 
-	text := v.describeWinner()
+	text := human.Join(" ", v.describeWinner(), v.describeLoss())
 	if choice.MovedToPeak {
 		s := v.Sweep
 		text += fmt.Sprintf(" %s, %s has the highest throughput (%s).",
 			human.Join(" ", "Of the loads that pass", v.placeOfSetup(chosen).Where()),
-			placeOf(s, []string{s.LoadAxis()}, chosen.Record).Name(), throughputFigure.valueIn(chosen.Record))
+			placeOf(s, []string{s.LoadAxis()}, chosen.Record).Name(), throughputFigure.valueIn(chosen))
 	}
 	return text
 }
@@ -149,7 +141,7 @@ func (v *SweepView) hasVisibleLead() bool {
 	}
 	figure := figureOf(v.Sweep, last)
 	return page.All(choice.RunnersUp, func(rival *ranking.Trial) bool {
-		return figure.valueIn(rival.Record) != figure.valueIn(choice.Winner.Record)
+		return figure.valueIn(rival) != figure.valueIn(choice.Winner)
 	})
 }
 
@@ -162,7 +154,7 @@ func (v *SweepView) describeWinner() string {
 	case choice.IsDecidedBy(byAgentX): // at any load
 		figure := figureOf(s, byAgentX)
 		return fmt.Sprintf("Of the runs that pass, the %s is highest %s (%s).",
-			figure.name, v.placeOfTrial(winner).Where(), figure.valueIn(winner.Record))
+			figure.name, v.placeOfTrial(winner).Where(), figure.valueIn(winner))
 	case len(choice.Rivals) == 1:
 		return v.describeOnlyRival()
 	}
@@ -184,7 +176,7 @@ func (v *SweepView) describeWinner() string {
 	if leader := v.ranking.Speed.Leader(); !s.HasVerdicts() && leader != nil && leader.Value(ranking.Load) > winner.Value(ranking.Load) {
 		atLoad += ", the highest load that passes"
 	}
-	if len(choice.Rivals) < len(atLoadOf(s, v.records, winner.Record)) && !s.IsSearched() {
+	if len(choice.Rivals) < len(atLoadOf(v.ranking.Trials, winner)) && !s.IsSearched() {
 		group = "of the " + v.nameRivals()
 	}
 	if len(conditions) > 0 {
@@ -201,9 +193,9 @@ func (v *SweepView) describeWinner() string {
 // describeOnlyRival names a winner beside which no setup passes at its load.
 func (v *SweepView) describeOnlyRival() string {
 	s, winner := v.Sweep, v.ranking.Choice.Winner
-	result := quoteResult(s, winner.Record)
+	result := quoteResult(s, winner)
 	if !s.HasSLO() {
-		result = inParentheses(figureOf(s, v.ranking.Speed.Figure).quote(winner.Record))
+		result = inParentheses(figureOf(s, v.ranking.Speed.Figure).quote(winner))
 	}
 
 	if !varies(v.records, s.LoadAxis()) {
@@ -215,10 +207,14 @@ func (v *SweepView) describeOnlyRival() string {
 
 // nameRivals words the setups that took part in the choice.
 func (v *SweepView) nameRivals() string {
-	if page.All(v.ranking.Choice.Rivals, (*ranking.Trial).Passes) {
+	failing := lists.Filter(v.ranking.Choice.Rivals, func(t *ranking.Trial) bool { return !t.Passes() })
+	switch {
+	case len(failing) == 0:
 		return "setups that pass"
+	case page.All(failing, (*ranking.Trial).ServedInFull):
+		return "setups that pass or queue no longer than one that does"
 	}
-	return "setups that pass or queue no longer than one that does"
+	return "setups that pass or nearly do"
 }
 
 // placeOfSetup returns the place of a trial on the axes that vary, other than the load.
@@ -232,12 +228,14 @@ func (v *SweepView) placeOfSetup(trial *ranking.Trial) study.Place {
 func (v *SweepView) describeCondition(d ranking.Decision) string {
 	s := v.Sweep
 	switch {
-	case d.Figure == ranking.FullWork:
-		return fullWorkPhrase
-	case d.Figure == ranking.Score && s.Target.SLA.HasObjectives():
-		return "the largest margin to the SLO"
-	case d.Figure == ranking.Score:
-		return "the highest attainment"
+	case d.Figure == ranking.Work && v.keepsOnlyFullWork():
+		return "every request served in full"
+	case d.Figure == ranking.Work:
+		return "the most tokens served, or nearly"
+	case d.Figure == ranking.UsedBudget && s.Target.SLA.HasObjectives():
+		return "a margin to the SLO near the largest"
+	case d.Figure == ranking.UsedBudget:
+		return "an attainment near the highest"
 	case d.Margin > 0:
 		article := "a"
 		if d.Figure == ranking.Throughput {
@@ -247,7 +245,7 @@ func (v *SweepView) describeCondition(d ranking.Decision) string {
 	}
 
 	figure := figureOf(s, d.Figure)
-	value := inParentheses(figure.valueIn(v.ranking.Choice.Winner.Record))
+	value := inParentheses(figure.valueIn(v.ranking.Choice.Winner))
 	switch d.Figure {
 	case ranking.GPUs:
 		return "the fewest GPUs" + value
@@ -255,6 +253,39 @@ func (v *SweepView) describeCondition(d ranking.Decision) string {
 		return "the lowest cost for the whole job" + value
 	}
 	return "the " + superlativeOf(d.Figure) + " " + figure.name + value
+}
+
+// keepsOnlyFullWork reports whether all rivals that lost work were put out for that.
+func (v *SweepView) keepsOnlyFullWork() bool {
+	return page.All(v.ranking.Choice.Rivals, func(t *ranking.Trial) bool { return t.ServedInFull() || t.Value(ranking.Work) == 0 })
+}
+
+// describeLoss returns a sentence on [ranking.Choice].Loss, or "".
+func (v *SweepView) describeLoss() string {
+	loss := v.ranking.Choice.Loss
+	if loss == nil {
+		return ""
+	}
+
+	const minShownShare = 0.001
+	amount := "some"
+	if loss.Share >= minShownShare {
+		amount = human.Percent(loss.Share)
+	} else if loss.Share > 0 {
+		amount = "under " + human.Percent(minShownShare)
+	}
+	losesTokens := "loses " + amount + " of the tokens that " + nameInList(v.placeOfSetup(loss.Rival)) + " serves."
+
+	if loss.Trial == v.ranking.Choice.Winner {
+		return "The choice, " + nameInList(v.placeOfSetup(loss.Trial)) + ", " + losesTokens
+	}
+
+	cost, better := figureOf(v.Sweep, loss.Cost), "lower"
+	if loss.Cost.HigherIsBetter() {
+		better = "higher"
+	}
+	return fmt.Sprintf("The %s is %s %s (%s against %s), but that setup %s",
+		cost.name, better, v.placeOfSetup(loss.Trial).Where(), cost.valueIn(loss.Trial), cost.valueIn(loss.Rival), losesTokens)
 }
 
 func superlativeOf(figure ranking.Figure) string {
@@ -274,21 +305,23 @@ func (v *SweepView) describeLead(by ranking.Figure, followsGroup bool) string {
 	}
 
 	switch {
-	case by == ranking.FullWork:
+	case by == ranking.Work && winner.ServedInFull():
 		return "only " + nameInList(place) + " serves every request in full"
+	case by == ranking.Work:
+		return "the most tokens are served " + place.Where()
 	case by == ranking.GPUs:
 		gpus := winner.Value(by)
 		return "the smallest " + noun + " is " + place.Name() + inParentheses(human.Short(gpus)+page.Plural(gpus, " GPU"))
 	case by == ranking.HourlyCost, by == ranking.JobCost:
 		return "the " + noun + " with " + v.describeCondition(ranking.Decision{Figure: by}) + " is " + place.Name()
-	case by == ranking.Score && s.Target.SLA.HasObjectives():
+	case by == ranking.UsedBudget && s.Target.SLA.HasObjectives():
 		return "the margin to the SLO is largest " + place.Where()
-	case by == ranking.Score:
-		return "the attainment is highest " + place.Where() + inParentheses(human.Attainment(winner.Record.Number("attainment")))
+	case by == ranking.UsedBudget:
+		return "the attainment is highest " + place.Where() + inParentheses(human.Attainment(winner.Number("attainment")))
 	}
 
 	figure := figureOf(s, by)
-	return fmt.Sprintf("the %s is %s %s (%s)", figure.name, superlativeOf(by), place.Where(), figure.valueIn(winner.Record))
+	return fmt.Sprintf("the %s is %s %s (%s)", figure.name, superlativeOf(by), place.Where(), figure.valueIn(winner))
 }
 
 // describeCheaperJob returns a clause on the rival that completes a job for less than the winner, or "".
@@ -299,8 +332,8 @@ func (v *SweepView) describeCheaperJob() string {
 		return ""
 	}
 
-	cost := jobCostFigure.valueIn(cheapest.Record)
-	if cheapest.Value(ranking.JobCost) > choice.Winner.Value(ranking.JobCost) || cost == jobCostFigure.valueIn(choice.Winner.Record) {
+	cost := jobCostFigure.valueIn(cheapest)
+	if cheapest.Value(ranking.JobCost) > choice.Winner.Value(ranking.JobCost) || cost == jobCostFigure.valueIn(choice.Winner) {
 		return ""
 	}
 	return "but the whole job costs least " + v.placeOfTrial(cheapest).Where() + inParentheses(cost)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -25,6 +26,28 @@ func recordsOf(table string) (records []study.Record) {
 		records = append(records, record)
 	}
 	return records
+}
+
+// viewOfRecords is [viewOf] for the tables of tests, which give some details in columns of their own.
+func viewOfRecords(s *study.Sweep, records []study.Record) *SweepView {
+	return viewOf(s, withDetails(records))
+}
+
+func withDetails(records []study.Record) (detailed []study.DetailedRecord) {
+	for _, r := range records {
+		d := study.DetailedRecord{Record: r, LostOnlyLongAnswers: r["lost_only_long_answers"] != ""}
+		for code := range strings.SplitSeq(r["findings"], ",") {
+			d.Findings = append(d.Findings, metrics.Finding{Code: code})
+		}
+		if limit, err := strconv.Atoi(r["queued_at_limit"]); err == nil {
+			d.Overload = objective.Overload{IsAtLimit: true, Limit: limit}
+		}
+		if gpu := r["resolved_gpu"]; gpu != "" {
+			d.Deployments = []metrics.Deployment{{GPU: gpu}}
+		}
+		detailed = append(detailed, d)
+	}
+	return detailed
 }
 
 func TestTheBestTrialWinsNeitherByItsPlaceNorByItsSeed(t *testing.T) {
@@ -50,7 +73,7 @@ func TestTheBestTrialWinsNeitherByItsPlaceNorByItsSeed(t *testing.T) {
 				router meets attainment mean_ttft_ms p99_ttft_ms
 				a      true  1          100          900
 				b      true  1          700          800
-				c      true  0.995      100          500`,
+				c      true  0.993      100          500`,
 			want: "router b",
 		},
 		{
@@ -69,8 +92,8 @@ func TestTheBestTrialWinsNeitherByItsPlaceNorByItsSeed(t *testing.T) {
 				router seed meets attainment
 				a      1    true  1
 				a      2    true  0.991
-				b      1    true  0.996
-				b      2    true  0.995`,
+				b      1    true  0.998
+				b      2    true  0.997`,
 			want: "router b, seed 1",
 		},
 		{
@@ -204,7 +227,7 @@ func TestTheFirstParagraphNamesAChoiceThatIsNotTheFastest(t *testing.T) {
 				512                 1300                    false overload`,
 			want: "Output throughput is highest at concurrency 512 (long queue): 1,300 tok/s. " +
 				"The highest load that passes is concurrency 256 (output throughput 1,290 tok/s).",
-			reason: "concurrency 256 (chosen by highest passing load)",
+			reason: "concurrency 256 (chosen by highest sustainable load)",
 		},
 		{
 			name:  "setups below a peak with a long queue",
@@ -256,11 +279,24 @@ func TestTheFirstParagraphNamesAChoiceThatIsNotTheFastest(t *testing.T) {
 			name:  "a job that is cheaper by what it rejects",
 			sweep: study.Sweep{Job: true, Load: burst, Target: deadline},
 			trials: `
-				latency.gpu meets attainment duration_ms usd  findings
-				a           true  0.992      30000       0.03 rejected
-				b           true  1          60000       0.05`,
-			want:   "Both setups meet the SLO: a (attainment 99.2 %) and b (100.0 %). Only b serves every request in full.",
+				latency.gpu meets attainment duration_ms usd  total_input_tokens total_output_tokens findings
+				a           true  0.992      30000       0.03 600                100                 rejected
+				b           true  1          60000       0.05 900                100`,
+			want: "Both setups meet the SLO: a (attainment 99.2 %) and b (100.0 %). Only b serves every request in full. " +
+				"The job cost is lower on a ($0.03 against $0.05), but that setup loses 30 % of the tokens that b serves.",
 			reason: "b (chosen by completed work)",
+		},
+		{
+			name:  "a job that is far cheaper, and clips one answer",
+			sweep: study.Sweep{Job: true, Load: burst},
+			trials: `
+				latency.gpu meets duration_ms usd  total_input_tokens total_output_tokens findings
+				a           false 90000       0.01 900000             99942               clipped,overload
+				b           true  30000       0.05 900000             100000              overload`,
+			want: "The whole job costs least on a ($0.01) and most on b ($0.05). " +
+				"The choice, a, loses under 0.1 % of the tokens that b serves. " +
+				"The job ends first on b (30.0 s) and last on a (90.0 s, not served in full).",
+			reason: "a (chosen by job cost)",
 		},
 		{
 			name:  "the totals of the jobs that do all the work",
@@ -271,7 +307,9 @@ func TestTheFirstParagraphNamesAChoiceThatIsNotTheFastest(t *testing.T) {
 				b           true  60000       0.05
 				c           true  50000       0.07`,
 			want: "Among the setups that pass with every request served in full, the whole job costs least on b ($0.05) " +
-				"and most on c ($0.07). The job ends first on a (30.0 s) and last on b (60.0 s).",
+				"and most on c ($0.07). " +
+				"The job cost is lower on a ($0.03 against $0.05), but that setup loses some of the tokens that b serves. " +
+				"The job ends first on a (30.0 s) and last on b (60.0 s).",
 			reason: "b (chosen by completed work, then job cost)",
 		},
 	} {
@@ -363,7 +401,7 @@ func TestTheEndOfATimedRunPutsNoClientsOut(t *testing.T) {
 			b           4                   true  26           25                 0.7          81                      2.41                          81                           24
 			b           16                  false 75           69                 0.7          216                     0.9                           216                          18`)
 		records[3]["findings"] = strings.Join(findingsOfB, ",")
-		records[3][study.LostOnlyLongAnswersKey] = "true"
+		records[3]["lost_only_long_answers"] = "true"
 		return viewOfRecords(&study.Sweep{Axes: []string{tunable.GPU, concurrencyAxis}}, records)
 	}
 

@@ -32,7 +32,7 @@ func (v *SweepView) shownColumns(inFull bool) []trialColumn {
 // usualColumns returns the columns for this kind of sweep, whatever its results.
 func (v *SweepView) usualColumns(inFull bool) []trialColumn {
 	s := v.Sweep
-	columns := trialColumns(s, v.records)
+	columns := trialColumns(s, v.ranking.Trials)
 	if s.IsSearched() {
 		return columns
 	}
@@ -62,8 +62,8 @@ func (v *SweepView) spareColumnKeys() (keys []string) {
 func (v *SweepView) rankedColumns() (columns []trialColumn) {
 	s, k := v.Sweep, v.ranking
 	latencyColumn := func(f trialFigure) trialColumn { return trialColumn{f.key, f.name, human.Duration} }
-	for _, r := range v.records {
-		for _, figure := range limitedFigures(s, r) {
+	for _, trial := range k.Trials {
+		for _, figure := range limitedFigures(s, trial) {
 			columns = withColumns(columns, []trialColumn{latencyColumn(figure)})
 		}
 	}
@@ -78,6 +78,9 @@ func (v *SweepView) rankedColumns() (columns []trialColumn) {
 			columns = append(columns, latencyColumn(latencyFigure(&s.Target, "tpot")))
 		}
 	}
+	if series := draftSeriesOf(s, k.Trials); len(series) > 0 && series[0].isByE2E {
+		figures = append(figures, ranking.MeanE2E)
+	}
 	if k.KneeCosts.Leader() != nil {
 		figures = append(figures, k.KneeCosts.Figure)
 	}
@@ -87,10 +90,9 @@ func (v *SweepView) rankedColumns() (columns []trialColumn) {
 		}
 	}
 
-	candidates := slices.Concat(trialColumns(s, v.records), tokenColumns(), []trialColumn{
+	candidates := slices.Concat(trialColumns(s, v.ranking.Trials), tokenColumns(), []trialColumn{
 		latencyColumn(figureOf(s, ranking.MeanE2E)),
 		latencyColumn(figureOf(s, ranking.MeanTTFT)),
-		latencyColumn(figureOf(s, ranking.MeanTPOT)),
 		latencyColumn(figureOf(s, ranking.TailTTFT)),
 	})
 	return withColumns(columns, lists.Filter(candidates, func(c trialColumn) bool {

@@ -25,7 +25,7 @@ func TestASweepOpensWithTheCheapestTrialAtTheHighestLoad(t *testing.T) {
 	}
 
 	wantAll(t, fmt.Sprint(*viewOfRecords(s, records).opening(nil)), "m with a, b or c, and 1 or 10 arrivals/s",
-		"c, 10 arrivals/s (chosen by highest passing load, then cost per hour)", "$3.00")
+		"c, 10 arrivals/s (chosen by highest sustainable load, then cost per hour)", "$3.00")
 }
 
 func TestASweepOfVariantsIsNamedAfterThem(t *testing.T) {
@@ -99,7 +99,7 @@ func collapsingSweep(axes ...string) (*study.Sweep, []study.Record) {
 		record[sweep.Target.FigureOf("tpot")] = trial.load
 		record[axes[0]] = "1"
 		if trial.meets == "false" {
-			record.SetFindings(metrics.Findings{{Code: "overload"}})
+			record["findings"] = "overload"
 		}
 		record[axes[len(axes)-1]] = trial.load
 		records = append(records, record)
@@ -182,7 +182,7 @@ func TestOnlyTheLowestLoadOfASeriesIsCalledSo(t *testing.T) {
 	}
 }
 
-func TestAChoiceAmongTwoLoadsNamesTheOneThatDecided(t *testing.T) {
+func TestTheConcurrencyBesideARateIsNoLoad(t *testing.T) {
 	s := &study.Sweep{Axes: []string{concurrencyAxis, "arrival.rate"}}
 	var records []study.Record
 	for _, limit := range []string{"8", "64"} {
@@ -193,5 +193,5 @@ func TestAChoiceAmongTwoLoadsNamesTheOneThatDecided(t *testing.T) {
 
 	name := viewOfRecords(s, records).nameChoice(s.Axes)
 
-	expect.Equal(t, "choice", name, "concurrency 64, 2 arrivals/s (chosen by highest passing concurrency)")
+	expect.Equal(t, "choice", name, "concurrency 8, 6 arrivals/s (chosen by highest sustainable load)")
 }

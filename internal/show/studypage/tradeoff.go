@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/ranking"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -20,8 +21,8 @@ type tradeoff struct {
 	undecidedPoints []operatingPoint // runs without a verdict
 	lacksSLO        bool             // the target is only to serve the load
 	hasPrices       bool             // every point has a price; else GPUs are counted
-	// modelError is the fraction by which costs must differ for one curve to lead. It is 0 if none is known.
-	modelError float64
+	// modelError makes costs that it covers count as equal. Only the frontier of a search sets it.
+	modelError compare.ModelError
 }
 
 // costCurve is a system under several loads.
@@ -35,7 +36,8 @@ type costCurve struct {
 // operatingPoint is a system under one load.
 type operatingPoint struct {
 	tableLabel, plotLabel          string
-	perUser, perGPU, usdPerMillion float64 // tokens per second, and US$ per million or NaN
+	perUser, perGPU, usdPerMillion float64        // tokens per second, and US$ per million or NaN
+	trial                          *ranking.Trial // nil outside a sweep
 }
 
 func (t *tradeoff) cost(p operatingPoint) float64 {
@@ -101,7 +103,8 @@ func (t *tradeoff) equalAt(curves []costCurve, speed float64) (names []string) {
 	_, best := t.leaderAt(curves, speed)
 	for i := range curves {
 		p := t.cheapestAt(&curves[i], speed)
-		if withinError := p != nil && t.cost(*p) < (1+t.modelError)*t.cost(*best); withinError || t.isNear(p, best) {
+		isWithinError := p != nil && t.modelError.Covers(compare.PredictedLead(t.cost(*p)/t.cost(*best)))
+		if isWithinError || t.isNear(p, best) {
 			names = append(names, curves[i].name)
 		}
 	}
@@ -305,6 +308,7 @@ func sweepTradeoff(s *study.Sweep, trials []*ranking.Trial) *tradeoff {
 			perUser:       r.Number(study.PerUserColumn),
 			perGPU:        r.Number(study.PerGPUColumn),
 			usdPerMillion: r.Number(study.PriceColumn),
+			trial:         trial,
 		}
 		if !(p.perUser > 0 && p.perGPU > 0) {
 			continue
