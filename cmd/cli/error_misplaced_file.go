@@ -49,6 +49,10 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 					"Or simulate it first with the flags of your fleet, as in", shell.Quote(path)+exampleHardware)
 			}
 
+			if message := tableInPlaceOfTrace(cmd, err, flag, path); message != nil {
+				return withMessage(err, message)
+			}
+
 			in, isSuspect := suspectedInput(err, flag, path)
 			if !isSuspect {
 				continue
@@ -59,6 +63,22 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 		}
 	}
 	return err
+}
+
+// tableInPlaceOfTrace returns the true refusal if an error is about a trace that is a table of results, and otherwise nil.
+// The commands that read measurements refuse such a table themselves.
+func tableInPlaceOfTrace(cmd *cobra.Command, err error, flag, path string) *usererr.Error {
+	takesTrace := flag == "trace" || (flag == "" && !readsRuns(cmd) && commandName(cmd) != "fit")
+	_, hasBadRows := errors.AsType[*trace.Refusal](err)
+	isAboutTrace := hasBadRows || namesPath(err, path) || soleProblem(err).Key == "arrival.mode"
+	if !takesTrace || !isAboutTrace || !isRegularFile(path) {
+		return nil
+	}
+
+	if kind := inputs.Identify(path).Kind; kind != inputs.Unknown && kind != inputs.RequestLog {
+		return nil
+	}
+	return measurement.RefuseTableAsTrace(path)
 }
 
 // suspectedInput returns the input at or below a path that may have caused an error.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -19,6 +20,21 @@ var ErrResultTable = usererr.New("this is a table of results with a row for each
 	Remedy("%s", resultLine).
 	Remedy("For a load in requests per second, write request_rate in place of max_concurrency.")
 
+// errResultTableAsTrace is [ErrResultTable] for a command that needs requests, and so cannot take a result either.
+var errResultTableAsTrace = usererr.New("this is a table of results with a row for each load, and no log of requests").
+	Remedy("To run one of its loads, leave out the file, and give --input, --output, and --concurrency or --rate.").
+	Remedy("For reprise explain or reprise fit, write each row of one setup as a line of JSON into a file, like this:").
+	Remedy("%s", resultLine)
+
+// RefuseTableAsTrace returns an error if a file that was given as a trace is a table of results, and otherwise nil.
+func RefuseTableAsTrace(path string) *usererr.Error {
+	head, _ := textfile.ReadHead(path, maxTableBytes) // an unreadable file is no table
+	if !IsResultTable(head) {
+		return nil
+	}
+	return errResultTableAsTrace.At(path)
+}
+
 // maxTableBytes limits the search for a table.
 const maxTableBytes = 64 << 10
 
@@ -27,9 +43,9 @@ var (
 	latencyHeading = lazyregexp.New(`\b(ttft|tpot|itl|e2el?|lat|latency|first token|per output token|inter.token)\b|延迟|时延`)
 	loadHeading    = lazyregexp.New(
 		`\b(conc|concur\w*|clients|users|parallel|threads|streams|qps|rps|req/s|batch|bs|(req(uest)?|arrival) rate)\b|^rate\b|并发`)
-	// summaryHeading matches a statistic of the TTFT, of which a single request has only one value.
-	summaryHeading = lazyregexp.New(`\b(mean|avg|average|median|p\d\d)\b.*\b(ttft|first token)|` +
-		`\b(ttft|first token)\b.*\b(mean|avg|average|median|p\d\d)\b`)
+	ttftHeading       = lazyregexp.New(`\b(ttft|first token)`)
+	statisticHeading  = lazyregexp.New(`\b(mean|avg|average|median|min|max|std\w*|p\d+|\d+th)\b`)
+	inputHeading      = lazyregexp.New(`^(num )?(input|prompt) (tokens|len|length)$`)
 	throughputHeading = lazyregexp.New(`throughput|tput\b.*\b[tr]ps|吞吐`)
 	requestHeading    = lazyregexp.New(`\b(timestamp|arrival time|(start|end|created)( time| at)?$|req(uest)? ?id|^id$)`)
 )
@@ -52,8 +68,15 @@ func IsResultTable(text []byte) bool {
 // summarizesRuns is [IsResultTable] for a file that also reads as a log of timed requests. Only a heading can prove that wrong.
 func summarizesRuns(text []byte) bool {
 	return slices.ContainsFunc(tablesIn(text), func(rows [][]string) bool {
-		return listsRuns(rows) && slices.ContainsFunc(rows[0], summaryHeading.MatchString)
+		return listsRuns(rows) && summarizesTTFT(rows[0])
 	})
+}
+
+// summarizesTTFT reports whether the headings have the TTFT only as a statistic. A single request has one value of it.
+func summarizesTTFT(headings []string) bool {
+	ttfts := lists.Filter(headings, ttftHeading.MatchString)
+	isPlain := func(heading string) bool { return !statisticHeading.MatchString(heading) }
+	return ttfts != nil && !slices.ContainsFunc(ttfts, isPlain)
 }
 
 // tablesIn returns the runs of lines that some separator divides into equally many cells.
@@ -96,9 +119,7 @@ func transposed(rows [][]string) [][]string {
 }
 
 // listsRuns reports whether a table has headings for a load and a latency, above rows of figures that are no requests.
-// A request log names or times its requests, or has many at each load and no throughput.
 func listsRuns(rows [][]string) bool {
-	const maxRunsPerLoad = 10
 	firstRun := slices.IndexFunc(rows, func(row []string) bool { return slices.ContainsFunc(row, numberInCell.MatchString) })
 	if firstRun < 1 {
 		return false
@@ -113,8 +134,20 @@ func listsRuns(rows [][]string) bool {
 		return false
 	}
 
-	loads := transposed(rows[firstRun:])[loadColumn]
-	hasRequests := slices.ContainsFunc(headings, requestHeading.MatchString) ||
-		(len(loads) >= maxRunsPerLoad*countDistinct(loads) && !slices.ContainsFunc(headings, throughputHeading.MatchString))
-	return !hasRequests || slices.ContainsFunc(headings, summaryHeading.MatchString)
+	return summarizesTTFT(headings) || !listsRequests(headings, transposed(rows[firstRun:]), loadColumn)
+}
+
+// listsRequests reports whether the columns are those of a request log. Such a log names or times its requests, or has
+// several at each load whose lengths mostly differ, or has many at each load and no throughput.
+func listsRequests(headings []string, columns [][]string, loadColumn int) bool {
+	const several, many = 3, 10
+	numRows := len(columns[loadColumn])
+	rowsPerLoad := numRows / countDistinct(columns[loadColumn])
+
+	inputColumn := slices.IndexFunc(headings, inputHeading.MatchString)
+	lengthsDiffer := inputColumn >= 0 && 2*countDistinct(columns[inputColumn]) > numRows
+
+	return slices.ContainsFunc(headings, requestHeading.MatchString) ||
+		(rowsPerLoad >= several && lengthsDiffer) ||
+		(rowsPerLoad >= many && !slices.ContainsFunc(headings, throughputHeading.MatchString))
 }

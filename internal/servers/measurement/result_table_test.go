@@ -12,6 +12,7 @@ func TestATableOfResultsIsRefusedWithTheLineToWrite(t *testing.T) {
 	for _, table := range []string{
 		"Some words, and more.\n\n| Concurrency | TTFT (ms) | ITL (ms) |\n|---|---|---|\n| 1 | 50 | 10 |\n| 8 | 90 | 12 |\n",
 		"input_tokens,output_tokens,clients,ttft_ms,tpot_ms\n100,10,1,50,10\n100,10,8,90,12\n",
+		"input_tokens,clients,ttft_ms\n100,1,5\n200,1,6\n300,1,7\n100,8,6\n200,8,7\n300,8,8\n",
 		"QPS\tAvg Latency\n1\t~1.5s\n4\t~2.5s\n",
 		"users   TPOT   tok/s\n1       10     100\n",
 		"+---+-----------------+--------------+\n|   | max_concurrency | mean_tpot_ms |\n+===+===+===+\n| 1 | 4.000 | 10.0 |\n",
@@ -31,6 +32,8 @@ func TestRequestsAndProseAreNoTableOfResults(t *testing.T) {
 		"request_id,concurrency,ttft_ms\n1,4,50\n2,8,60\n",
 		"timestamp,concurrency,ttft_ms,mean_itl_ms\n1,4,50,10\n2,8,60,10\n",
 		"concurrency,input_tokens,output_tokens,ttft_ms\n" + strings.Repeat("4,100,10,50\n", 20),
+		"concurrency,input_tokens,ttft_ms,throughput\n4,101,50,9\n4,230,52,9\n4,87,49,9\n",
+		"timestamp,concurrency,ttft_ms,server_avg_ttft\n1,4,50,55\n2,8,60,55\n",
 		"hit_rate,ttft_ms\n0.5,50\n",
 		"At concurrency 4, the TTFT was low.\nLater, it rose.\n",
 		`{"concurrency":4,"ttft":50}` + "\n" + `{"concurrency":8,"ttft":60}`,
