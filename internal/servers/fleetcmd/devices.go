@@ -58,6 +58,8 @@ func DeviceIDs(reserved string, variables map[string]script.Word) []string {
 var (
 	// remoteLaunchers start a command on a machine, or with devices, that the script does not show.
 	remoteLaunchers = []string{"ssh", "pdsh", "srun", "mpirun", "kubectl"}
+	// hostVariables tell a server the address of its own machine.
+	hostVariables = []string{"VLLM_HOST_IP", "VLLM_NIXL_SIDE_CHANNEL_HOST", "SGLANG_HOST_IP"}
 	// reservedDevices matches the value of docker's --gpus and of podman's --device.
 	reservedDevices = lazyregexp.New(`(?:^|[="])device=([^"]+)|nvidia\.com/gpu=(.+)`)
 	localHost       = lazyregexp.New(`^(|localhost|0\.0\.0\.0|127\.[\d.]+|\[?::1?\]?)$`)
@@ -166,6 +168,12 @@ func readPinnedServer(call script.Call, leader *servercmd.Command) (server pinne
 	ids := DeviceIDs(reserved, variables)
 	if script.Variables(reserved+strings.Join(ids, "")) != nil {
 		return pinnedServer{}
+	}
+
+	for _, name := range hostVariables {
+		if host := variables[name].Text(); server.host == "" && !localHost.MatchString(host) {
+			server.host = host
+		}
 	}
 
 	server.port = cmp.Or(publishedPort, server.port)

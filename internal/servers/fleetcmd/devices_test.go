@@ -26,6 +26,7 @@ func TestTheServersOfAScriptMayShareADevice(t *testing.T) {
 		// These run on several machines.
 		"ON=0 SERVE & ON=0 SERVE":                                                                     false,
 		"ON=0 SERVE --host a --port 1 & ON=0 SERVE --host b --port 2":                                 false,
+		"VLLM_HOST_IP=a ON=0 SERVE --port 1; VLLM_HOST_IP=b ON=0 SERVE --port 2":                      false,
 		"ssh a ON=0 SERVE --port 1 & ssh b ON=0 SERVE --port 2":                                       false,
 		"ON=0 SERVE --port 1 & ON=0 SERVE --port 2 & vllm-router --worker-urls http://a:1 http://b:2": false,
 	} {
