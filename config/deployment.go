@@ -92,6 +92,10 @@ func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Dep
 		reader.addNote("", "%s", sentence)
 	}
 
+	if deployment.UnusedServices != "" {
+		reader.addNote("", "%s", deployment.UnusedServices)
+	}
+
 	reader.noteUnread(&deployment.Unread)
 	reader.readPicker(deployment.Picker)
 	if deployment.AssumedRouter != "" {
@@ -129,7 +133,7 @@ func (r *fleetReader) requireWholeGPU(serverPool servercmd.Pool, cause string) e
 func (r *fleetReader) applyScript() error {
 	cause := textIf(r.fleet.SharesDevices, fleetcmd.SharedDevice)
 	if err := r.requireWholeGPU(r.fleet.Pools[0], cause); err != nil {
-		return err
+		return usererr.Of(err).Remedy("If the commands run on different machines, give each its own --host.")
 	}
 	return r.applyKeys()
 }

@@ -26,6 +26,8 @@ type Deployment struct {
 	AssumedRouter string
 	// LostAutoscalers has a sentence on each autoscaler that cannot be read, or whose target is missing.
 	LostAutoscalers []string
+	// UnusedServices is a sentence on the LLMInferenceServices in whose place other servers were read, or "".
+	UnusedServices string
 
 	source       *sourceText
 	workloadName string       // as it was given to Read
@@ -92,6 +94,9 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 			return nil, err
 		}
 	}
+
+	chosen, unusedServices := preferStatedCommands(chosen)
+	d.UnusedServices = unusedServicesNote(unusedServices, servers)
 
 	for _, c := range chosen {
 		if err := errors.Join(c.err, c.object.checkSingleDefinition()); err != nil {

@@ -3,6 +3,7 @@ package manifest
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -56,6 +57,10 @@ func (c *container) presetCommand() ([]script.Word, error) {
 		}
 		words = append(words, itemWords...)
 	}
+
+	// vLLM does not read the variable, so a command that is written from these words does not need it.
+	c.env.Values = maps.Clone(c.env.Values)
+	delete(c.env.Values, additionalArgsVariable)
 	return words, nil
 }
 

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -192,4 +193,45 @@ func withoutKServeDuplicates(containers []*container) []*container {
 		}
 		return !c.takesPresetCommand() || !slices.ContainsFunc(containers, isGenerated)
 	})
+}
+
+// preferStatedCommands sets aside the LLMInferenceServices that take all their commands from KServe's presets, if another
+// object states a command. That object may be what KServe has generated.
+func preferStatedCommands(servers []*container) (preferred, setAside []*container) {
+	statesCommand := map[*manifestObject]bool{}
+	for _, c := range servers {
+		if !c.takesPresetCommand() {
+			statesCommand[c.object] = true
+		}
+	}
+
+	for _, c := range servers {
+		if len(statesCommand) == 0 || statesCommand[c.object] {
+			preferred = append(preferred, c)
+		} else {
+			setAside = append(setAside, c)
+		}
+	}
+	return preferred, setAside
+}
+
+// unusedServicesNote names the services of some containers as --workload selects them among all servers, or returns "".
+func unusedServicesNote(unused, servers []*container) string {
+	var names []string
+	for _, c := range unused {
+		name := c.object.name
+		hasNamesake := slices.ContainsFunc(servers, func(other *container) bool {
+			return other.object != c.object && other.object.name == name
+		})
+		if hasNamesake && c.object.namespace != "" {
+			name = c.object.namespace + "/" + name
+		}
+		names = lists.AppendMissing(names, displayName(name))
+	}
+	if names == nil {
+		return ""
+	}
+
+	return fmt.Sprintf("The run uses the servers whose command is in the files, and not the LLMInferenceService %s. "+
+		"To choose that service, add --workload %s.", strings.Join(names, " or "), names[0])
 }

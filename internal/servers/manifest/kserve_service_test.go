@@ -54,6 +54,12 @@ func TestAnLLMInferenceServiceGetsThePresetsCommand(t *testing.T) {
 	}
 }
 
+func TestTheVariableWithKServesFlagsIsNoneOfTheServer(t *testing.T) {
+	command := readManifest(t, llmServiceOf(mainWith("--max-num-seqs 96", ""))).Pools[0].Command()
+
+	expect.Equal(t, "the variables", len(command.Variables()), 0)
+}
+
 func TestEachPoolOfKServeHasItsOwnCounts(t *testing.T) {
 	for fields, want := range map[string]string{
 		"replicas: 3": "3×1",
@@ -154,6 +160,45 @@ func TestWhatKServeWouldMergeIsRefused(t *testing.T) {
 
 		expect.Says(t, files, err, want)
 	}
+}
+
+func TestAStatedCommandComesBeforeAnLLMInferenceService(t *testing.T) {
+	const unused = "not the LLMInferenceService chat. *--workload chat."
+	service := llmServiceOf("replicas: 2, prefill: {}")
+	docs := serverOf("prod/docs", "app: docs")
+	ownPreset := presetOf("team", "template: {containers: [{name: main, command: [vllm, serve, M]}]}")
+	ownDecode := llmServiceOf("prefill: {}, template: {containers: [{name: main, command: [vllm, serve, M]}]}")
+
+	for _, c := range []struct{ name, files, workload, want, note string }{
+		{name: "another workload", files: service + docs, want: "docs", note: unused},
+		{name: "a refused service", files: llmServiceOf("worker: {}") + docs, want: "docs", note: unused},
+		{name: "a preset with a command", files: llmServiceOf("baseRefs: [{name: team}]") + ownPreset, want: "team", note: unused},
+		{name: "a part of both names", files: service + serverOf("what", ""), workload: "hat", want: "what", note: unused},
+		{name: "the generated servers", files: service + serverOf("chat-kserve", llmServiceLabel+": chat"), want: "chat-kserve"},
+		{name: "the service by its name", files: service + docs, workload: "chat", want: "chat chat"},
+		{name: "the other by its name", files: service + docs, workload: "docs", want: "docs"},
+		{name: "one pool with a command", files: ownDecode, want: "chat chat"},
+	} {
+		d, err := Read([]File{{"a.yaml", []byte(c.files)}}, c.workload)
+		if err != nil {
+			t.Fatal(c.name, err)
+		}
+
+		var names []string
+		for _, site := range d.Sites {
+			names = append(names, site.workloads[0].leader().object.name)
+		}
+		expect.Equal(t, c.name, strings.Join(names, " "), c.want)
+		expect.Says(t, c.name, d.UnusedServices, c.note)
+	}
+}
+
+func TestAnUnusedLLMInferenceServiceLeavesThePickerItsServers(t *testing.T) {
+	files := serverOf("prod/docs", "app: docs") + pickerOf("epp", "--pool-name=p", 2)
+
+	d := readManifest(t, files+llmServiceOf("replicas: 2"))
+
+	expect.Equal(t, "the routing", describeRouting(d), describeRouting(readManifest(t, files)))
 }
 
 func TestAnEditOfKServeChangesValuesButAddsNoFlag(t *testing.T) {

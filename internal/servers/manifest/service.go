@@ -37,6 +37,11 @@ type service struct {
 // newService follows the references from the chosen servers to their InferencePool, and on to its picker.
 func newService(set *objectSet, chosen, servers []*container) *service {
 	s := &service{set: set, servers: chosen, allPickers: set.findPickers(), usersByConfigMap: set.findConfigMapUsers()}
+	if !slices.ContainsFunc(chosen, (*container).takesPresetCommand) {
+		// KServe generates the router of its services, so they have no claim to one in the files.
+		servers, _ = preferStatedCommands(servers)
+	}
+
 	s.otherServers = lists.Filter(servers, func(c *container) bool { return !slices.Contains(chosen, c) })
 	s.scheduler = chosen[0].object.findScheduler()
 
