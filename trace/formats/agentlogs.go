@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readers/agentlog"
 	"github.com/reprise-sim/reprise/trace/internal/readers/aiperf"
 	"github.com/reprise-sim/reprise/trace/mooncake"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 // Formats of coding agents' session logs.
@@ -65,7 +66,7 @@ func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (tra
 		return nil, nil
 	}
 
-	f, err := chooseFormat(logs, o.Format)
+	f, err := chooseFormat(logs, o.Format, sheet.NewMessageJudge(logs...))
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +85,6 @@ func isSideFile(in *trace.Input) bool {
 	if filepath.Ext(in.Path()) == ".json" {
 		return true
 	}
-	_, err := detectFormat(in, nil)
+	_, err := detectFormat(in, nil, sheet.NewMessageJudge(in))
 	return err != nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
@@ -22,18 +23,22 @@ import (
 
 // detectFormat returns nil for empty input. If several formats match, the one whose name appears in the file name wins.
 // likely is the format of the previous files, or nil; a short prefix of the file is enough to confirm it.
-func detectFormat(in *trace.Input, likely *Format) (*Format, error) {
-	head, numSkippedLines, err := in.HeadAt()
+func detectFormat(in *trace.Input, likely *Format, judge *sheet.MessageJudge) (*Format, error) {
+	head, err := in.Head()
 	if err != nil || len(head) == 0 {
 		return nil, err
 	}
 
 	if short := head[:min(len(head), 1<<14)]; likely != nil &&
-		slices.Equal(matchingFormats(short, scanLeadingFields(short)), []*Format{likely}) {
+		slices.Equal(matchingFormats(short, scanFieldsInTrace(short, judge)), []*Format{likely}) {
 		return likely, nil
 	}
 
-	fields := scanLeadingFields(head)
+	head, numSkippedLines, err := sheet.HeadOf(in)
+	if err != nil {
+		return nil, err
+	}
+	fields := scanFieldsInTrace(head, judge)
 	matches := matchingFormats(head, fields)
 	inFileName := slices.DeleteFunc(slices.Clone(matches), func(f *Format) bool {
 		return !strings.Contains(strings.ToLower(filepath.Base(in.Path())), f.Name)
@@ -95,11 +100,19 @@ func matchingFormats(head []byte, fields *leadingFields) (matches []*Format) {
 		if f.isTable {
 			needsSniff = !isJSON
 		}
-		if needsSniff && !slices.Contains(matches, f) && !isOverridden(f) && f.Sniff(head) {
+		if needsSniff && !slices.Contains(matches, f) && !isOverridden(f) && f.sniff(fields) {
 			matches = append(matches, f)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(matches), isOverridden)
+}
+
+// sniff is [Format.Sniff] for a head whose fields are already collected.
+func (f *Format) sniff(fields *leadingFields) bool {
+	if f.Name == sheet.JSONName {
+		return isJSONLog(fields)
+	}
+	return f.Sniff(fields.head)
 }
 
 // Patterns for the first bytes of files that a command turns into a trace.
@@ -217,6 +230,16 @@ func requestsWithoutCountsError(file string) *usererr.Error {
 		Advise("trace.format", "If the rows have no timestamp, or one in ms, you can also add "+
 			"--format aiperf --tokenizer DIR --output-tokens N.").
 		Advise("trace.format", "If each row is a finished conversation, add --format chat.")
+}
+
+var guessedConversationsAdvice = advice.On("trace.format",
+	" (if each row is one request, add --format json-log; --format chat confirms the guess)")
+
+// guessedConversationsNote names the guess of [sheet.MessageJudge.HasGuessed].
+var guessedConversationsNote = trace.Note{
+	Text: "no row continues another, so each is taken for a finished conversation, and its time and token counts are not used" +
+		guessedConversationsAdvice.Text,
+	Advice: guessedConversationsAdvice,
 }
 
 var (

@@ -22,7 +22,7 @@ func init() {
 		About:           "request logs as JSON objects, with the field names and times of csv",
 		Looks:           "objects with prompt_tokens and completion_tokens, or names like these",
 		Over:            []string{mooncake.Name},
-		Sniff:           sniffJSONLog,
+		Sniff:           func(head []byte) bool { return isJSONLog(scanLeadingFields(head)) },
 		acceptedOptions: logOptions,
 		Open: func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 			tables, _ := formatByName(sheet.Name)
@@ -31,13 +31,10 @@ func init() {
 	})
 }
 
-// sniffJSONLog matches only files that have no schema and match no more specific format.
-func sniffJSONLog(head []byte) bool {
-	if !sheet.SniffJSON(head) {
-		return false
-	}
-	fields := scanLeadingFields(head)
-	return !fields.has("schema|.schema") &&
+// isJSONLog matches only files that have no schema and match no more specific format.
+func isJSONLog(fields *leadingFields) bool {
+	return sheet.SniffJSON(fields.head) &&
+		!fields.has("schema|.schema") &&
 		!slices.ContainsFunc(registry, func(f Format) bool { return f.matchFields != nil && f.matchFields(fields) })
 }
 
@@ -54,7 +51,7 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 		o.OnlyModel != "" ||
 		o.ClassColumn != ""
 	for _, in := range inputs {
-		head, _ := in.Head() // format detection has reported any error
+		head, _, _ := sheet.HeadOf(in) // format detection has reported any error
 		isLog, hasLogFields := sheet.SniffLog(head)
 		if !isLog && len(head) > 0 {
 			return false
@@ -76,7 +73,7 @@ func (o Options) tryLogWithGaps(inputs []*trace.Input) (t trace.Trace, note trac
 	const earliestUnixS, latestUnixS = 1e9, 1e10
 	inSeconds := false
 	for _, in := range inputs {
-		head, _ := in.Head() // format detection has reported any error
+		head, _, _ := sheet.HeadOf(in) // format detection has reported any error
 		firstTimestamp := gjson.GetBytes(head, "timestamp").Float()
 		inSeconds = firstTimestamp >= earliestUnixS && firstTimestamp < latestUnixS
 		hasTurns := bytes.Contains(head, []byte(`"session_id"`)) && firstTimestamp < earliestUnixS
@@ -144,18 +141,15 @@ func MayBeRequestLog(paths []string, o Options) bool {
 		if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
 			return true
 		}
-
-		inputs, err := trace.OpenInputs(path)
-		if err != nil {
-			continue
-		}
-		format, err := chooseFormat(inputs, o.Format)
-		if o.columnsImplyLog(format, err) {
-			return true
-		}
-		if err == nil && (format.acceptedOptions == logOptions || (format.Name == mooncake.Name && o.readsAsLog(inputs))) {
-			return true
-		}
 	}
-	return false
+
+	inputs, err := trace.OpenInputs(files...)
+	if err != nil {
+		return false
+	}
+	format, err := chooseFormat(inputs, o.Format, sheet.NewMessageJudge(inputs...))
+	if o.columnsImplyLog(format, err) {
+		return true
+	}
+	return err == nil && (format.acceptedOptions == logOptions || (format.Name == mooncake.Name && o.readsAsLog(inputs)))
 }

@@ -23,12 +23,17 @@ type leadingFields struct {
 	messageRows func() sheet.MessageRows // judges the rows by their values, on its first call
 }
 
+// scanLeadingFields collects the fields of a head, which it judges without the rest of its trace.
 func scanLeadingFields(head []byte) *leadingFields {
+	return scanFieldsInTrace(head, sheet.NewMessageJudge())
+}
+
+func scanFieldsInTrace(head []byte, judge *sheet.MessageJudge) *leadingFields {
 	fields := &leadingFields{
 		topLevel:    map[string]string{},
 		nested:      map[string]string{},
 		head:        head,
-		messageRows: sync.OnceValue(func() sheet.MessageRows { return sheet.SniffMessages(head) }),
+		messageRows: sync.OnceValue(func() sheet.MessageRows { return judge.Judge(head) }),
 	}
 	if !bytes.Contains(head, []byte("{")) {
 		return fields

@@ -2,6 +2,7 @@ package sheet
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -17,15 +18,18 @@ import (
 // MessageRows says what JSON rows with messages stand for.
 type MessageRows int
 
-// The results of [SniffMessages].
+// The results of [MessageJudge.Judge].
 const (
 	Conversations         MessageRows = iota // each row is a finished conversation, or has no messages
 	LoggedRequests                           // each row is one request, with token counts
 	RequestsWithoutCounts                    // each row is one request, but the rows are no request log
+
+	// presumedConversations may also be a sample of a log's later turns. [MessageJudge.Judge] never returns it.
+	presumedConversations
 )
 
-// SniffMessages judges the JSON rows in head, the start of a file, by their values.
-func SniffMessages(head []byte) MessageRows {
+// sniffMessages judges the JSON rows in head, the start of a file, by their values.
+func sniffMessages(head []byte) MessageRows {
 	if !isJSON(head) {
 		return Conversations
 	}
@@ -33,7 +37,8 @@ func SniffMessages(head []byte) MessageRows {
 	histories := sampleHistories(head)
 	numAwaitingAnswers := histories.count(func(h history) bool { return !h.endsInAnswer })
 	mostAwaitAnswers := 2*numAwaitingAnswers > len(histories)
-	if !mostAwaitAnswers && !histories.growRowByRow() {
+	growRowByRow := histories.growRowByRow()
+	if !mostAwaitAnswers && !growRowByRow {
 		return Conversations
 	}
 
@@ -41,25 +46,44 @@ func SniffMessages(head []byte) MessageRows {
 	hasCounts := columns.hasRole(roleInput) && columns.hasRole(roleOutput)
 	isTimedLog := hasCounts && columns.hasRole(roleArrival) && columns.detectClock(head).firstTimeText != ""
 
-	// An agent's finished trajectory may end in a tool's result or a user's last word, so that alone proves no request.
+	// A finished conversation may end in a tool's result or a user's last word, so that alone proves no request.
 	nearlyAllAwaitAnswers := 10*numAwaitingAnswers >= 9*len(histories)
-	areTurns := nearlyAllAwaitAnswers && histories.beginOrRepeat()
+	numTurns := histories.countWithoutOwnAnswer()
+	manyAreTurns := 4*numTurns >= len(histories)
+	someAreTurns := 10*numTurns >= len(histories)
+
+	// An unknown speaker may be the assistant, and the reader of chats names it in its error.
+	knowsAllSpeakers := histories.count(func(h history) bool { return h.hasUnknownSpeaker }) == 0
+
 	switch {
-	case areTurns && hasCounts:
+	case nearlyAllAwaitAnswers && manyAreTurns && hasCounts:
 		return LoggedRequests
-	case areTurns:
+	case nearlyAllAwaitAnswers && manyAreTurns && knowsAllSpeakers:
 		return RequestsWithoutCounts
-	case isTimedLog && !(mostAwaitAnswers && columns.sumsCalls(head, histories)):
+	case !isTimedLog:
+		return Conversations
+	case growRowByRow || manyAreTurns:
+		return LoggedRequests
+	case !nearlyAllAwaitAnswers:
+		return Conversations
+	case someAreTurns || slices.ContainsFunc(columns.Keys, describesOneRequest):
 		return LoggedRequests
 	}
-	return Conversations
+	return presumedConversations
+}
+
+// describesOneRequest reports whether a column's key names something that a request has, but not a conversation.
+func describesOneRequest(key string) bool {
+	keyContains := func(word string) bool { return strings.Contains(key, word) }
+	return slices.ContainsFunc([]string{"requestid", "ttft", "latency", "statuscode", "choices"}, keyContains)
 }
 
 // history describes the messages of one row.
 type history struct {
 	// answerHashes has a hash for each answer, which covers the row's session and all messages up to that answer.
-	answerHashes []token.Key
-	endsInAnswer bool
+	answerHashes      []token.Key
+	endsInAnswer      bool
+	hasUnknownSpeaker bool
 }
 
 func (h history) lastAnswerHash() token.Key { return h.answerHashes[len(h.answerHashes)-1] }
@@ -107,7 +131,9 @@ func readHistory(session string, messages gjson.Result) (h history) {
 		text := message.Get("[content,value,tool_calls.#.function]").Raw
 		hash = token.Chain(hash, token.Identity(text))
 
-		h.endsInAnswer = chatcalls.RoleOf(speakerOf(message)) == chatcalls.Assistant
+		role := chatcalls.RoleOf(speakerOf(message))
+		h.hasUnknownSpeaker = h.hasUnknownSpeaker || role == ""
+		h.endsInAnswer = role == chatcalls.Assistant
 		if h.endsInAnswer {
 			h.answerHashes = append(h.answerHashes, hash)
 		}
@@ -147,9 +173,9 @@ func (s historySample) growRowByRow() bool {
 	return 2*len(isContinued) > numLaterTurns
 }
 
-// beginOrRepeat reports whether a quarter of the rows have no answer yet, or have only answers that another row has too.
-// A finished conversation has answers of its own.
-func (s historySample) beginOrRepeat() bool {
+// countWithoutOwnAnswer counts the rows that have no answer yet, or only answers that another row has too. A finished
+// conversation has answers of its own.
+func (s historySample) countWithoutOwnAnswer() int {
 	numRowsByAnswer := map[token.Key]int{}
 	for _, h := range s {
 		for _, hash := range h.answerHashes {
@@ -160,22 +186,5 @@ func (s historySample) beginOrRepeat() bool {
 	lacksOwnAnswer := func(h history) bool {
 		return len(h.answerHashes) == 0 || numRowsByAnswer[h.lastAnswerHash()] > 1
 	}
-	return 4*s.count(lacksOwnAnswer) >= len(s)
-}
-
-// sumsCalls reports whether the rows in head count the prompts of all their calls together. That shows if every row has
-// several answers, and the counts are far too high for the text: a token takes about four bytes.
-func (c *columnSet) sumsCalls(head []byte, histories historySample) bool {
-	const minBytesPerToken = 2
-	if slices.ContainsFunc(histories, func(h history) bool { return len(h.answerHashes) < 2 }) {
-		return false
-	}
-
-	var promptTokens int64
-	column := c.roleColumn(roleInput)
-	for cells := range c.sampleRows(head) {
-		tokens, _ := c.Whole(cells[column], column)
-		promptTokens += tokens
-	}
-	return minBytesPerToken*promptTokens > int64(len(head))
+	return s.count(lacksOwnAnswer)
 }

@@ -33,7 +33,7 @@ func (f *fileLayout) checkHeaderEncoding() error {
 func (f *fileLayout) checkNames(row *logRow, line []byte) error {
 	// A name from the JSON in a cell has been escaped, so only its line tells it from one that has a real U+FFFD.
 	isNotUTF8 := func(name string) bool {
-		return strings.ContainsRune(name, utf8.RuneError) && !(utf8.ValidString(name) && utf8.Valid(line))
+		return name != "" && (!utf8.ValidString(name) || (strings.Contains(name, "\ufffd") && !utf8.Valid(line)))
 	}
 	fault := func(column, name string) error {
 		return row.place.Fault(column, quoteCell(name), table.WantUTF8).Worded(table.NotUTF8(name))

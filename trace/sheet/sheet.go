@@ -134,7 +134,7 @@ func newFormat(inputs []*trace.Input, o Options) (*logFormat, error) {
 
 // addFile detects a file's columns and clock from its start, and checks them against the options and the other files.
 func (f *logFormat) addFile(in *trace.Input) error {
-	head, skippedLines, err := in.HeadAt()
+	head, skippedLines, err := HeadOf(in)
 	if err != nil || len(head) == 0 {
 		return err
 	}
