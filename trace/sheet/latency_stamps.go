@@ -22,13 +22,14 @@ const (
 )
 
 // reassignStamps moves the columns that are named like durations, but hold wall-clock times, to the measures of such
-// times. It drops a column whose times do not follow the arrivals. rows are the first rows of the file.
+// times. It drops a column whose times do not follow the arrivals, unless its header says nanoseconds. rows are the
+// first rows of the file.
 func (f *fileLayout) reassignStamps(m *measureColumns, rows [][]string) {
 	reassign := func(duration, timestamp measureKind) {
 		var durations []int
 		for _, column := range m.columns[duration] {
 			switch sample := f.sampleStamps(rows, column); {
-			case !sample.areStamps():
+			case !sample.areStamps(), f.statedUnit(column) == nanoseconds && !sample.followArrivals():
 				durations = append(durations, column)
 			case sample.followArrivals():
 				m.columns[timestamp] = append(m.columns[timestamp], column)

@@ -81,3 +81,12 @@ func TestNanosecondsThatLookLikeUnixSecondsStayDurations(t *testing.T) {
 		}
 	}
 }
+
+func TestSteadyDurationsInStatedNanosecondsAreRead(t *testing.T) {
+	text := "send_time,input_tokens,output_tokens,latency_ns\n" + generateLines(3, func(i int) string {
+		const gapMs = 250 + 10*dayMs
+		return inUnixSeconds(gapMs*int64(i)) + fmt.Sprintf(",500,100,%d", 2_000_000_000+i%2*1_000_000)
+	})
+
+	expect.Equal(t, text, servedIn(t, text), "NaN 2000, NaN 2001, NaN 2000")
+}

@@ -263,9 +263,7 @@ func (f *fileLayout) findUnits(measures *measureColumns, rows [][]string) {
 		if !measures.has(measure) {
 			continue
 		}
-		column := measures.columns[measure][0]
-		_, _, measures.units[measure] = measureOf(f.Keys[column])
-		measures.units[measure] = cmp.Or(measures.units[measure], unitOfName(f.Names[column]), f.unitBelow(column))
+		measures.units[measure] = f.statedUnit(measures.columns[measure][0])
 		if measures.units[measure] != nil {
 			continue
 		}
@@ -285,6 +283,12 @@ func (f *fileLayout) findUnits(measures *measureColumns, rows [][]string) {
 			measures.units[measureTTFT] = latencyUnit
 		}
 	}
+}
+
+// statedUnit returns the unit that the header gives a column of durations, or nil.
+func (f *fileLayout) statedUnit(column int) *timeUnit {
+	_, _, unitInKey := measureOf(f.Keys[column])
+	return cmp.Or(unitInKey, unitOfName(f.Names[column]), f.unitBelow(column))
 }
 
 // msSinceArrival returns the ms from a row's arrival to the time in a column, or NaN.
