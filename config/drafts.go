@@ -155,6 +155,12 @@ func (p *pool) resolveDrafts() error {
 		return invalid.Setting(tunable.DraftMethod, s.Method, needsNumber)
 	}
 
+	if fleet := p.userServers.fleet; fleet != nil && s.Method != "" {
+		command := fleet.PoolFor(p.role.String()).Command()
+		servedModel, _ := p.loader.Model(cmp.Or(p.Latency.ModelName, command.Model())) // an unknown model is nil
+		s.Method = command.MethodNamedBy(s.Method, servedModel)
+	}
+
 	s.Seed = cmp.Or(s.Seed, new(p.Seed))
 	model, err := p.loader.Model(p.Latency.ModelName)
 	isUnknownModel := err != nil && p.Latency.ModelName != "" // that has its own error

@@ -176,3 +176,38 @@ func TestAServersRatesAreCutToFewerDrafts(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Equal(t, "rates", cfg.Engine.Speculative.Acceptance.Rates, []float64{0.5}) // a length of 1.5
 }
+
+func TestEagleKeepsADrafterOfItsFamily(t *testing.T) {
+	const gemma = "sglang serve --model-path google/gemma-4-26B-A4B-it --speculative-algorithm EAGLE"
+	const vllm = "vllm serve Qwen/Qwen3-8B --spec-tokens 3 --spec-model org/d --spec-method "
+	for _, c := range []struct{ command, given, want string }{
+		{eagle3OnSGLang, "eagle", "eagle3"},
+		{eagle3OnSGLang, "dflash", "dflash"},
+		{vllm + "eagle3", "eagle", "eagle3"},
+		{vllm + "eagle", "eagle3", "eagle3"},
+		{vllm + "dflash", "eagle", "eagle"},
+		{gemma + " --speculative-draft-model-path org/assistant", "eagle", "mtp"},
+		{gemma, "eagle", "eagle"},
+	} {
+		cfg, err := Load(Sources{ServerCommand: c.command, Set: []string{tunable.DraftMethod + "=" + c.given}, Traceless: true})
+
+		expect.NoError(t, err)
+		expect.Equal(t, c, cfg.Engine.Speculative.Method, c.want)
+	}
+}
+
+func TestTheAccountOfACommandInventsNoDrafter(t *testing.T) {
+	for _, c := range []struct{ command, set, want string }{
+		{command: eagle3OnSGLang, want: "EAGLE3 --speculative-draft-model-path org/d --speculative-num-steps 3"},
+		{command: eagle3OnSGLang + "-$SIZE", want: "--speculative-draft-model-path org/d-${SIZE} "},
+		{command: eagle3OnSGLang, set: "num_speculative_tokens=2", want: "sglang, engine.speculative.method=eagle3"},
+	} {
+		sources := draftSources("qwen3-8b", c.set)
+		sources.ServerCommand = c.command
+
+		cfg, err := Load(sources)
+
+		expect.NoError(t, err)
+		expect.Says(t, c, cfg.Derivations()[0], c.want)
+	}
+}

@@ -243,7 +243,12 @@ func (c *Config) sourceLines() (lines []string) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(bySource)) {
-		text := servercmd.DescribeSettings(c.Engine.Backend, bySource[name])
+		settings := bySource[name]
+		if fleet := c.userServers.fleet; fleet != nil && name == c.userServers.sourceName {
+			settings = fleet.PoolFor(servercmd.Decode).Command().WithDraftModel(settings, c.pools()[0].servedModel())
+		}
+
+		text := servercmd.DescribeSettings(c.Engine.Backend, settings)
 		if d := c.pools()[0].deployment(); d.CacheOrigin() != "" && d.ObservedCache().Source == name {
 			text += "; KV cache as " + d.CacheOrigin()
 		}

@@ -17,7 +17,7 @@ import (
 
 // upgradeDraftKeys brings the keys that versions up to 0.18.0 read from a stored command into today's form. They took
 // EAGLE-3 and Gemma 4's assistants for eagle, and SGLang's default limit with drafts for a flag. It removes such limits
-// from the record and returns their keys, along with today's method for each misread key. storedValue looks up a key.
+// from the record and returns their keys, along with today's value of each method. storedValue looks up a key.
 func (s *userServers) upgradeDraftKeys(storedValue func(key string) gjson.Result) (
 	limitKeys []string, methodByKey map[string]string,
 ) {
@@ -40,10 +40,8 @@ func (s *userServers) upgradeDraftKeys(storedValue func(key string) gjson.Result
 				limitKeys = append(limitKeys, key)
 			}
 		case tunable.DraftMethod:
-			if commands != nil && storedValue(key).Str == "eagle" {
-				if method := commands[0].DraftMethod(model); method == "eagle3" || method == "mtp" {
-					methodByKey[key] = method
-				}
+			if storedMethod := storedValue(key).Str; commands != nil && storedMethod != "" {
+				methodByKey[key] = commands[0].MethodNamedBy(storedMethod, model)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -52,6 +53,14 @@ func DescribeSettings(engine string, settings map[string]json.RawMessage) string
 	original := commandBuilder{remaining: settings}
 	b := composeCommand(engine, settings)
 
+	// The flags of a drafter would state a number of draft tokens, so a method without one is shown as a key.
+	if settings[tunable.DraftMethod] != nil && settings[tunable.DraftTokens] == nil {
+		others := maps.Clone(settings)
+		delete(others, tunable.DraftMethod)
+		b = composeCommand(engine, others)
+		b.remaining[tunable.DraftMethod] = settings[tunable.DraftMethod]
+	}
+
 	// Show the cache tiers as keys instead of a connector, because the user may have another connector for them.
 	if i := slices.Index(b.words, "--"+transferFlag); i >= 0 {
 		b.words = slices.Delete(b.words, i, i+2)
@@ -79,7 +88,7 @@ func DescribeSettings(engine string, settings map[string]json.RawMessage) string
 	for _, key := range slices.Sorted(maps.Keys(b.remaining)) {
 		flags = append(flags, key+"="+b.peek(key))
 	}
-	return human.Join(", ", append(parts, strings.Join(flags, " "))...)
+	return human.Join(", ", append(parts, script.Show(strings.Join(flags, " ")))...)
 }
 
 func (b *commandBuilder) addNote(format string, args ...any) {

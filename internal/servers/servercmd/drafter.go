@@ -80,6 +80,17 @@ func (c *Command) drafter(m *arch.Model) drafter {
 // DraftMethod returns the command's engine.speculative.method, or "". m may be nil.
 func (c *Command) DraftMethod(m *arch.Model) string { return c.drafter(m).method }
 
+// MethodNamedBy returns the method that a value of engine.speculative.method stands for beside the command. eagle also
+// names a family: EAGLE-3, and any draft model that SGLang runs under the name EAGLE. m may be nil.
+func (c *Command) MethodNamedBy(value string, m *arch.Model) string {
+	ownMethod := c.DraftMethod(m)
+	loadsAsEagle := strings.HasPrefix(strings.ToUpper(c.flagValues[algorithmFlag]), "EAGLE") && c.flagValues[draftModelFlag] != ""
+	if value == "eagle" && ownMethod != "" && (ownMethod == "eagle3" || loadsAsEagle) {
+		return ownMethod
+	}
+	return value
+}
+
 // NamesDraftModel reports whether the command runs a method, and loads its drafter from another checkpoint than its
 // model. m may be nil.
 func (c *Command) NamesDraftModel(method string, m *arch.Model) bool {

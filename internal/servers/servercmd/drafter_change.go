@@ -255,16 +255,16 @@ func quoteJSON(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }
 
-// withOwnDraftModel returns the settings of a server that gets a new command. They name the draft model of the user's
-// command for another engine, if the method stays.
-func (s Server) withOwnDraftModel() map[string]json.RawMessage {
-	if s.Own == nil || !s.Own.NamesDraftModel(drafterIn(s.Settings).method, s.Model) {
-		return s.Settings
+// WithDraftModel returns the settings of a command that is to be composed. They name the draft model of c if they have
+// its method. c and m may be nil.
+func (c *Command) WithDraftModel(settings map[string]json.RawMessage, m *arch.Model) map[string]json.RawMessage {
+	if c == nil || !c.NamesDraftModel(drafterIn(settings).method, m) {
+		return settings
 	}
 
-	own := s.Own.drafter(s.Model)
-	settings := maps.Clone(s.Settings)
-	settings[DraftModelKey], _ = json.Marshal(expandHome(s.Own, own.model)) // a string cannot fail
+	own := c.drafter(m)
+	settings = maps.Clone(settings)
+	settings[DraftModelKey], _ = json.Marshal(expandHome(c, own.model)) // a string cannot fail
 	settings[draftRevisionKey], _ = json.Marshal(own.revision)
 	return settings
 }

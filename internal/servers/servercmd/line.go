@@ -60,7 +60,7 @@ type lineArgument struct {
 // Line returns the user's command with the changes that the server's settings need, or else a new command. If no
 // command can be written for the engine, [Line.Starts] is false and Missing says so.
 func (v *Variables) Line(server Server) *Line {
-	builder := composeCommand(server.Engine, server.withOwnDraftModel())
+	builder := composeCommand(server.Engine, server.Own.WithDraftModel(server.Settings, server.Model))
 	line := &Line{variables: v, syntax: builder.syntax, Role: server.Role}
 	command := &Command{syntax: builder.syntax, isPasted: true}
 	flagless := slices.Sorted(maps.Keys(builder.remaining))

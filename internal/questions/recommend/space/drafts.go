@@ -39,7 +39,7 @@ func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
 
 	// A model with linear attention keeps the default limit, because the states of more sequences may not fit.
 	hasStates := slices.ContainsFunc(in.model.Model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	if in.config.Engine.Backend == "sglang" && !in.setsSequences && !hasStates {
+	if in.config.Engine.Backend == "sglang" && !in.keepsSequences && !hasStates {
 		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
 	}
 	return assignments, ""

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -30,8 +31,8 @@ type leverInput struct {
 	gpu     hardware.GPU
 	model   *work.Deployment
 	traffic *Traffic
-	// setsSequences reports that the user has set max_num_seqs.
-	setsSequences bool
+	// keepsSequences reports that the user has set max_num_seqs, or that their SGLang already drafts under its default.
+	keepsSequences bool
 	// isAdmitted reports that the user has asked for the lever.
 	isAdmitted bool
 	numDrafts  int // see [Scope.NumDrafts]
@@ -150,12 +151,15 @@ func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, w
 	if gpuErr != nil || modelErr != nil || !IsRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
+
+	fleet := b.Fleet()
+	hasDraftLimit := fleet != nil && fleet.PoolFor(servercmd.Decode).Command().HasDraftLimit(model.Model)
 	return l.apply(&leverInput{
 		c,
 		gpu,
 		model,
 		s.Traffic,
-		setsAnywhere(b, tunable.MaxNumSeqs),
+		setsAnywhere(b, tunable.MaxNumSeqs) || hasDraftLimit,
 		slices.Contains(s.admittedLevers, l),
 		s.NumDrafts(),
 	})

@@ -176,6 +176,24 @@ func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 	}
 }
 
+func TestAnotherNumberOfDraftsKeepsTheCapOfADraftingServer(t *testing.T) {
+	sp := questionArgs{
+		trace:   writeSparseLog(t),
+		command: "sglang serve --model-path deepseek-ai/DeepSeek-V3 --tp 8 --speculative-algorithm EAGLE",
+		vary:    []string{"seed=1"},
+		change:  func(q *Constraints) { q.Levers = []string{"mtp"} },
+		set:     []string{"latency.gpu=b200-sxm", "sla.ttft_ms=1000", tunable.AcceptanceLength + "=3@3"},
+	}.buildSpace(t)
+	scope := sp.Scope()
+
+	assignments, whyNot := scope.applyLever(scope.admittedLevers[0], scope.Fixed)
+	drafting, err := scope.Fixed.With(assignments...)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "obstacle", whyNot, "")
+	expect.Equal(t, "limit", valuesIn(drafting, tunable.MaxNumSeqs), "-")
+}
+
 func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
 	sp := questionArgs{trace: writeSparseLog(t), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.buildSpace(t)
 	sp.Scope().AutoBorders = true
