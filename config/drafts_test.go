@@ -211,3 +211,12 @@ func TestTheAccountOfACommandInventsNoDrafter(t *testing.T) {
 		expect.Says(t, c, cfg.Derivations()[0], c.want)
 	}
 }
+
+func TestTheAccountOfACorrectionNamesItsDraftModel(t *testing.T) {
+	set := []string{"latency.model=fitted", "latency.path=" + correctionFor(t, eagle3OnSGLang)}
+
+	cfg, err := Load(Sources{Set: set, Traceless: true})
+
+	expect.NoError(t, err)
+	expect.Says(t, "the account", cfg.Derivations()[0], "--speculative-draft-model-path org/d ")
+}

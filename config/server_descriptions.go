@@ -244,7 +244,7 @@ func (c *Config) sourceLines() (lines []string) {
 
 	for _, name := range slices.Sorted(maps.Keys(bySource)) {
 		settings := bySource[name]
-		if fleet := c.userServers.fleet; fleet != nil && name == c.userServers.sourceName {
+		if fleet := c.userServers.fleet; fleet != nil {
 			settings = fleet.PoolFor(servercmd.Decode).Command().WithDraftModel(settings, c.pools()[0].servedModel())
 		}
 
