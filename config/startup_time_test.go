@@ -78,6 +78,21 @@ func TestAPoolWithAnAssumedStartupBeginsAtThePeakOfItsFirstTwoMinutes(t *testing
 	}
 }
 
+func TestABatchJobWaitsForTheServersThatItMakesStart(t *testing.T) {
+	const atOnce = "timestamp_s,prompt_tokens,completion_tokens\n0,1000,9000\n0,1000,9000\n"
+	burst := scheduledSources(t, qwenOnH100+"arrival.process=burst")
+	logged := scheduledSources(t, qwenOnH100)
+	logged.Trace = []string{writeFile(t, t.TempDir(), "job.csv", atOnce)}
+	burst.Trace = []string{writeFile(t, t.TempDir(), "log.csv", atOnce+"30,1000,9000\n")}
+
+	for name, sources := range map[string]config.Sources{"a burst": burst, "a log of one moment": logged} {
+		summary := mustSimulate(t, sources, config.Options{}).Summary
+
+		expect.Equal(t, name+": outlasts the first step", summary.Scaling.Pools[0].Sizes[1].TimeMs, 60_000)
+		expect.Equal(t, name+": instances", summary.Deployments[0].Instances, 1)
+	}
+}
+
 func TestAServerHasNoPilot(t *testing.T) {
 	sources := scheduledSources(t, qwenOnH100)
 	sources.Trace, sources.Served = nil, true

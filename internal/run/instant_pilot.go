@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -14,7 +15,8 @@ const instantPilotMs = 120_000
 
 // sizeByInstantStarts raises each pool with an assumed start-up time to the largest size that it reaches in the opening of
 // the traffic, if its instances start at once. The real pool was running before that traffic began. A simulated one that
-// grew from its minimum would miss the SLO only because of its first minutes.
+// grew from its minimum would miss the SLO only because of its first minutes. A batch job has no earlier traffic, so its
+// pools keep their sizes.
 func (p *Plan) sizeByInstantStarts(ctx context.Context, t trace.Trace, o Options) error {
 	instant := new(*p)
 	instant.Pools = slices.Clone(p.Pools)
@@ -30,6 +32,10 @@ func (p *Plan) sizeByInstantStarts(ctx context.Context, t trace.Trace, o Options
 	if err != nil {
 		return err
 	}
+	if pilot.startsAllTasksAtOnce() {
+		return pilot.close()
+	}
+
 	loop := pilot.newLoop()
 	loop.CapMs = min(loop.CapMs, p.instantPilotEndMs()+1) // the decision at the end still counts
 	pilot.playOpening(ctx, loop)
@@ -43,6 +49,11 @@ func (p *Plan) sizeByInstantStarts(ctx context.Context, t trace.Trace, o Options
 		}
 	}
 	return pilot.close()
+}
+
+func (s *Simulation) startsAllTasksAtOnce() bool {
+	report := s.work.Timed.Report()
+	return work.IsOpenLoop(s.work.Arrival) && report.Tasks > 1 && report.FirstMs == report.LastMs
 }
 
 // instantPilotEndMs extends [instantPilotMs] to a Planner's first forecast, before which it does not know its size.
