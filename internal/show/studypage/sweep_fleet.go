@@ -18,6 +18,11 @@ const firstRunNote = " (in the first run)"
 // that this is the fleet of the first trial.
 func sharedFleet(s *study.Sweep, records []study.Record) string {
 	system := strings.TrimSuffix(s.System, "; "+metrics.DescribeLoweredLimits(s.Deployments)) // see [describeLoweredSetups]
+
+	if s.InstancesAssumed && len(records) > 1 { // each trial has a pilot run of its own
+		return system + firstRunNote
+	}
+
 	text := system
 	for _, axis := range s.Axes {
 		if text == "" || !changesFleetText(axis) || !varies(records, axis) {
