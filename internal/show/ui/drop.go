@@ -10,7 +10,6 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
-	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 )
@@ -194,14 +193,8 @@ func (d *fileDrop) deployedGPUs() (gpus []string) {
 		return nil
 	}
 
-	deployment, err := manifest.Read(files, "")
-	if err != nil {
-		return nil
-	}
-
-	for _, site := range deployment.Sites {
-		gpus = page.AppendNew(gpus, site.GPU)
-	}
+	// This process is not confined to the uploads, so it must not read the servers' commands.
+	gpus, _ = manifest.SelectedGPUs(files)
 	return gpus
 }
 

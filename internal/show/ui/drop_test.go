@@ -6,8 +6,11 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tidwall/gjson"
@@ -171,6 +174,7 @@ func TestABenchmarkAfterAnEnginesLogIsABenchmark(t *testing.T) {
 func TestTheLastFileDecidesAndThePageSaysWhatItReplaced(t *testing.T) {
 	onH100, err := os.ReadFile("../../../examples/deployments/kubernetes.yaml")
 	mustSucceed(t, err)
+	const otherService = "{kind: Pod, metadata: {name: other}, spec: {containers: [{command: [vllm, serve, other/model]}]}}"
 
 	for _, c := range []struct {
 		form, file           string
@@ -180,6 +184,11 @@ func TestTheLastFileDecidesAndThePageSaysWhatItReplaced(t *testing.T) {
 			form: "a.gpu=l4&a.price=1", file: string(onH100),
 			wantSet:     []string{"a.gpu=&", "a.price=&"},
 			wantRemarks: []string{"new.yaml replaced “GPU” (l4), “$/GPU-hour” (1) in setup A."},
+		},
+		{
+			form: "a.gpu=l4&a.price=1", file: string(onH100) + "\n---\n" + otherService,
+			wantSet:     []string{"a.gpu=&", "a.price=&"},
+			wantRemarks: []string{"new.yaml replaced “GPU” (l4)"},
 		},
 		{
 			form: "a.gpu=H100&a.price=1", file: string(onH100), // the same GPU keeps its price
@@ -208,6 +217,36 @@ func TestTheLastFileDecidesAndThePageSaysWhatItReplaced(t *testing.T) {
 			t.Errorf("%s: %s", c.form, reply["remark"])
 		}
 	}
+}
+
+func TestADropOpensNoFileThatTheUploadNames(t *testing.T) {
+	s := startServer(t, fakeRunner("{}"))
+	pipe := filepath.Join(s.tempDir, "flags.yaml")
+	if err := exec.Command("mkfifo", pipe).Run(); err != nil {
+		t.Skip("no named pipe: ", err)
+	}
+
+	// Opening a pipe for writing waits for its reader, who in turn waits until it is closed.
+	var wasOpened atomic.Bool
+	go func() {
+		writer, _ := os.OpenFile(pipe, os.O_WRONLY, 0)
+		wasOpened.Store(true)
+		writer.Close()
+	}()
+	_, id := s.dropFile("compose.yaml", `services:
+  vllm:
+    image: vllm/vllm-openai
+    command: vllm serve m --config /flags.yaml
+    volumes: ["./flags.yaml:/flags.yaml"]`)
+
+	reply := s.postForm("/take?id=" + id)
+
+	wantIn(t, reply["set"], "a.files="+id)
+	if wasOpened.Load() {
+		t.Fatal("the mounted file was opened")
+	}
+	_, err := os.ReadFile(pipe) // ends the writer
+	mustSucceed(t, err)
 }
 
 func TestAConfigurationAsksForItsTraceByNameUntilItIsRemoved(t *testing.T) {
