@@ -149,6 +149,22 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 	}
 }
 
+func TestATableOfResultsIsNoLogWithUnknownColumns(t *testing.T) {
+	const (
+		refused = `{"schema":"reprise.error","message":"no columns of tokens"}`
+		untimed = `{"format":"csv","tasks":2,"calls":2,"untimed_tasks":2}`
+	)
+	for _, c := range []struct{ validation, text, want string }{
+		{refused, "concurrency,ttft_ms\n1,50\n8,90\n", "mine.csv: this is a table of results"},
+		{untimed, "concurrency,input_tokens,output_tokens,ttft_ms\n1,9,9,50\n8,9,9,90\n", "mine.csv: this is a table of results"},
+		{refused, "request_id,concurrency,ttft_ms\n1,4,50\n2,8,60\n", `"kind":"log"`},
+	} {
+		s := startServer(t, fakeRunner(c.validation))
+
+		wantIn(t, s.postUpload("mine.csv", c.text), c.want)
+	}
+}
+
 func TestAdviceIsLeftOutOfAFinding(t *testing.T) {
 	remedy := advice.On("trace.column", "(use --column cached=a, or none in place of a name)")
 

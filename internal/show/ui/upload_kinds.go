@@ -144,6 +144,11 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 			return cmp.Or(measurement.UnsupportedFormatError(file.name, text), withoutCommandLines(err))
 		}
 	}
+
+	// No choice of columns turns runs into requests.
+	if file.columns != nil && measurement.IsResultTable(text) {
+		return measurement.ErrResultTable.At(file.name)
+	}
 	return nil
 }
 
