@@ -18,7 +18,7 @@ func (c *cutOffCalls) add(row *metrics.Row) {
 }
 
 // restateCutOff corrects the summary's lost calls for the target. They were counted under the run's own SLO, whose E2E
-// limit decides about some of the calls that the planned end has cut off.
+// limit decides about some of the calls that the planned end has cut off. It also sets numLostByStop.
 func (r *Run) restateCutOff(cutOff *cutOffCalls) {
 	summary := &r.Summary
 	var ownSLO *metrics.SLA
@@ -30,6 +30,10 @@ func (r *Run) restateCutOff(cutOff *cutOffCalls) {
 
 	for _, call := range cutOff.calls {
 		hasPlannedEnd := call.EndMs >= stored.LoadEndMs // any other limit is a deadline, and loses every open call
+		if !hasPlannedEnd || restated.Loses(call) {
+			r.numLostByStop++
+		}
+
 		switch {
 		case !hasPlannedEnd || stored.Loses(call) == restated.Loses(call):
 		case restated.Loses(call):

@@ -22,6 +22,7 @@ type loss struct {
 // A summary gives the reason time_cap both to the calls that a time limit has cost, and to those that a planned end has
 // spared. So that reason gets only the lost calls that no other one explains. For example, 24 calls have failed, and 20
 // have the reason time_cap. If 44 are lost, the time limit has cost 20. If 24 are lost, the run has ended as planned.
+// The calls that were never sent get only what the stopped ones leave.
 func (diag *diagnosis) lossesByReason() (losses []loss) {
 	countsByOutcome := diag.Summary.Accounting.Reasons
 	numUnexplained := diag.numLost
@@ -40,8 +41,12 @@ func (diag *diagnosis) lossesByReason() (losses []loss) {
 	}
 
 	for i := range losses {
-		if losses[i].reason == metrics.TimeCap {
-			losses[i].numCalls = min(losses[i].numCalls, numUnexplained)
+		switch loss := &losses[i]; {
+		case loss.reason != metrics.TimeCap:
+		case loss.outcome == neverSent:
+			loss.numCalls = min(loss.numCalls, max(0, numUnexplained-diag.numLostByStop))
+		default:
+			loss.numCalls = min(loss.numCalls, numUnexplained)
 		}
 	}
 	return losses

@@ -211,3 +211,25 @@ func TestTheTargetDecidesWhetherACutOffCallIsLost(t *testing.T) {
 		expect.Equal(t, name, run.countCalls().numLost, c.wantLost)
 	}
 }
+
+// The time limit has spared the 99 calls that were not due yet, and has lost one that was over its E2E limit.
+func TestACutOffCallIsNotSaidToBeUnsent(t *testing.T) {
+	cutOff := metrics.Row{
+		Status: metrics.Unfinished, Reason: metrics.TimeCap, Bucket: -1,
+		ArrivalMs: 1500, FirstMs: 1600, LastMs: 3000, EndMs: 3000, InputTokens: 10, OutputTokens: 3,
+	}
+	summary := metrics.Summary{Goodput: &metrics.Goodput{SLA: metrics.SLA{E2EMs: new(1000.0)}}}
+	summary.Tasks = &metrics.TaskSummary{Profile: &metrics.Profile{CutOffMs: 3000}}
+	summary.Measured = metrics.Measurement{Windowed: true, StartMs: 1000, EndMs: 3000, Lost: 1}
+	run, err := Read(writeRunDir(t, rundir.Info{}, summary, completedRow(1100, 2000), cutOff), nil)
+	expect.NoError(t, err)
+
+	run.Summary.Accounting.Reasons = map[string]map[metrics.Reason]int64{
+		neverSent:    {metrics.TimeCap: 99},
+		"unfinished": {metrics.TimeCap: 1},
+	}
+	diag := diagnosis{Run: run}
+	diag.numLost = 1
+
+	expect.Same(t, "the cause", diag.whyLost(), "a request did not finish (time_cap)")
+}
