@@ -5,7 +5,10 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -125,6 +128,13 @@ func (r *Run) Findings() (findings metrics.Findings) {
 		findings = r.olderFindings()
 	} else if s := r.Decode(); s != nil {
 		findings = slices.Clone(s.Findings)
+	}
+
+	// Up to version 0.18.0, every long queue had the advice to add instances, whatever its cause.
+	for i, f := range findings {
+		if f.Advice.Key == tunable.Instances && (slo.DescribesStrain(f) || f.Code == "rejected") {
+			findings[i] = slo.WithAdvice(f, advice.SeeExplain)
+		}
 	}
 
 	if r.Info.Interrupted && !findings.Has(metrics.InterruptedRun.Code) {

@@ -23,3 +23,15 @@ func TestASummaryIsDecodedAgainOnlyAfterAChange(t *testing.T) {
 		expect.Equal(t, "is shared", first == second, true)
 	}
 }
+
+func TestAnOlderRunNoLongerAdvisesMoreInstancesForEveryQueue(t *testing.T) {
+	r := Run{Summary: gjson.Parse(`{"findings": [
+		{"code": "overload", "text": "It queues. Add instances.", "advice": {"text": "Add instances", "key": "cluster.num_instances"}},
+		{"code": "overload", "text": "It queues. Try another router.", "advice": {"text": "Try another router", "key": "cluster.router.mode"}}
+	]}`)}
+
+	findings := r.Findings()
+
+	expect.Same(t, "an unknown cause", findings[0].Text, "It queues. To find a remedy, use reprise explain.")
+	expect.Same(t, "a known cause", findings[1].Text, "It queues. Try another router.")
+}
