@@ -55,6 +55,7 @@ func (c *comparison) collectFindings() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
+	c.warnOfOlderCounting()
 	c.Findings.Join(study.WarnOfMixedCalibrations(
 		append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
 	if c.changesSection("sla.") {
@@ -186,6 +187,19 @@ func (c *comparison) warnOfOneTrace() {
 		c.Findings.Add("one_trace",
 			"The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run. "+
 				"Run both sides on five traces from reprise trace resample, and compare all ten runs.")
+	}
+}
+
+// warnOfOlderCounting warns if the window of a stored replay covers its requests by another rule than the other side's.
+// For simulations, the answer itself says that the versions differ.
+func (c *comparison) warnOfOlderCounting() {
+	for side, list := range c.runsBySide {
+		other := c.runsBySide[1-side][0]
+		if list[0].IsLive() && list[0].CountsByEnd && other.Windowed && !other.CountsByEnd {
+			c.Findings.Add("note",
+				"An older version measured the %s side, and counted a request by its end instead of its first token. "+
+					"TPOT, E2E and attainment can differ for that reason alone, so replay that side again.", sideNames[side])
+		}
 	}
 }
 
