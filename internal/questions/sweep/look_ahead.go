@@ -41,6 +41,11 @@ func (l *lookAhead) try(load float64) (Verdict, error) {
 // wasOverruled reports whether the first row of a series, which rises in load, is a miss that a [lookAhead] has put
 // down to chance.
 func wasOverruled(series []study.Row, target *study.Target) bool {
+	// A pass above a user's load that has missed is itself put down to chance, and overrules nothing.
+	if i := slices.IndexFunc(series, func(row study.Row) bool { return row.Purpose == study.Given }); i > 0 {
+		series = series[:i]
+	}
+
 	isProbe := func(row *study.Row) bool { return row.Purpose == study.Searching && !row.Longer }
 	passesHigher := func(row study.Row) bool {
 		return row.Purpose == study.Searching && row.AtLoad > series[0].AtLoad && row.Meets(target)

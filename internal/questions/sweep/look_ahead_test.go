@@ -54,3 +54,18 @@ func TestAMissByChanceDoesNotEndTheRiseOfASearch(t *testing.T) {
 		}
 	}
 }
+
+// The user's load of 12 has missed, so the search has put its pass at 16 down to chance, and has gone on below 12.
+func TestAPassByChanceOverrulesNoMissBelowIt(t *testing.T) {
+	target := &study.Target{SLA: &metrics.SLA{}, Attain: 0.99}
+	rows := []study.Row{
+		rowAt(8, study.Searching, 1),
+		rowAt(8.3, study.Searching, 0.9),
+		rowAt(12, study.Given, 0.9),
+		rowAt(16, study.Searching, 1),
+	}
+
+	knee := kneeOf([]string{Rate}, rows, target)
+
+	expect.Equal(t, "the lowest miss", *knee.Fails, 8.3)
+}
