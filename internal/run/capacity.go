@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -95,6 +96,7 @@ func (s *Simulation) checkCapacity(ctx context.Context, result *Result) error {
 	reason := fmt.Sprintf("the load is %.1f %% of %s, and at most %.0f %% is sustainable",
 		100/capacity, maximum, 100*objective.MaxUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
+	frommeans.RetractGuesses(summary)
 	result.FullPool = fullPool(calls)
 	return nil
 }

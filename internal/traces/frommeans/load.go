@@ -373,6 +373,7 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 	summary.Findings.Join(t.Finding(requested, summary.FirstReuse))
 	oscillates := func(pool metrics.PoolUse) bool { return pool.Oscillates }
 	hasOtherCause := summary.Findings.Of(metrics.Caution).Has("images") ||
+		mayFillBatches(summary) ||
 		(summary.Scaling != nil && slices.ContainsFunc(summary.Scaling.Pools, oscillates)) ||
 		summary.AdapterWait.ExplainsFailure(summary.Overloaded())
 	if t.Spread == DefaultSpread && missesSLOInTail(summary) && !hasOtherCause {
@@ -393,7 +394,7 @@ func ExplainShortfall(summary *metrics.Summary) {
 
 	var remedy advice.Advice
 	if summary.Strain() < metrics.Peaked { // otherwise the requests take so long because they queue
-		remedy = advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds")
+		remedy = longerWarmUpAdvice
 	}
 
 	var slowFindings metrics.Findings
@@ -417,6 +418,20 @@ func ExplainShortfall(summary *metrics.Summary) {
 	summary.Findings.Join(slowFindings...)
 }
 
+var longerWarmUpAdvice = advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds")
+
+// RetractGuesses removes what [Traffic.Describe] and [ExplainShortfall] say only of a run that keeps up. Call it if a
+// later check finds the run overloaded.
+func RetractGuesses(summary *metrics.Summary) {
+	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Advice == SpreadAdvice })
+
+	for i := range summary.Findings {
+		if f := &summary.Findings[i]; f.Advice.Clause() == longerWarmUpAdvice {
+			f.Text, f.Advice = f.Advice.RemoveFrom(f.Text), advice.Advice{}
+		}
+	}
+}
+
 // SpreadAdvice ends a finding about the longest prompts of assumed traffic.
 var SpreadAdvice = advice.On("trace.spread",
 	"If your lengths vary less, add --set trace.spread=0.3 (standard deviation ÷ mean; the default is 1).")
@@ -434,6 +449,30 @@ func missesSLOInTail(s *metrics.Summary) bool {
 		return ttft.Max > r.LimitMs
 	}
 	return s.LowestAttainment() < target.Share() && ttft.P99 > optional.Or(target.TTFTMs, math.Inf(1))
+}
+
+// mayFillBatches reports whether the servers are often at their batch limit, or have a full KV cache. The slowest first
+// tokens have then waited for a place, however short their prompts.
+func mayFillBatches(s *metrics.Summary) bool {
+	if len(s.Deployments) != 1 { // the summary does not say how many requests each pool held
+		return false
+	}
+	pool := &s.Deployments[0]
+	if pool.MaxNumSeqs == 0 || pool.MaxInstances > 0 { // the size of an autoscaled pool changes
+		return false
+	}
+
+	placesPerRank := pool.MaxNumSeqs
+	if pool.Holds != nil {
+		placesPerRank = min(placesPerRank, pool.Holds.PerRank)
+	}
+
+	// Little's law gives the mean batch. Under Poisson arrivals, its variance equals that mean.
+	const deviationsOfP99 = 2.33
+	numRanks := float64(pool.Instances * max(1, pool.DataParallel))
+	decodingS := (s.Latencies.E2E.Mean - s.Latencies.TTFT.Mean) / 1000
+	meanBatch := s.RequestRate * decodingS / numRanks
+	return meanBatch+float64(deviationsOfP99*math.Sqrt(meanBatch)) >= float64(placesPerRank)
 }
 
 // hasMedianOverLimit reports whether the median of any latency reaches a limit of the run's SLO on that latency.

@@ -165,6 +165,55 @@ func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
 	}
 }
 
+func TestAnOverloadThatIsFoundLaterRetractsTheGuessedCauses(t *testing.T) {
+	s := &metrics.Summary{
+		Load:     &metrics.Load{Level: 0.75},
+		Goodput:  &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
+		Measured: metrics.Measurement{Calls: 10, Good: 9},
+	}
+	s.Latencies.TTFT = metrics.Distribution{Median: 1, P99: 200}
+	chatTraffic().Describe(loadOf(func(a *workload.Settings) { a.Rate = new(2.0) }), s)
+	ExplainShortfall(s)
+	shortfall := func() metrics.Finding { return s.Findings[len(s.Findings)-1] }
+	expect.Equal(t, "long prompts before", s.Findings.Has("long_prompts"), true)
+	expect.Says(t, "the shortfall before", shortfall().Text, "Raise metrics.warm_up.seconds.")
+
+	RetractGuesses(s)
+
+	expect.Equal(t, "long prompts", s.Findings.Has("long_prompts"), false)
+	expect.Same(t, "the shortfall", shortfall().Text,
+		"Requests take longer than the warm-up on this fleet, so the load had built up to only 75 % when it was measured.")
+	expect.Same(t, "its advice", shortfall().Advice.Text, "")
+}
+
+// 100 requests decode at a time on average, and at the p99 about 123, or 66 on each of two instances.
+func TestLongPromptsAreNotBlamedIfRequestsWaitForAPlaceInTheBatch(t *testing.T) {
+	for name, c := range map[string]struct {
+		pool     metrics.Deployment
+		isBlamed bool
+	}{
+		"room to spare":       {pool: metrics.Deployment{Instances: 1, MaxNumSeqs: 128}, isBlamed: true},
+		"a tight batch limit": {pool: metrics.Deployment{Instances: 1, MaxNumSeqs: 120}},
+		"a small KV cache":    {pool: metrics.Deployment{Instances: 1, MaxNumSeqs: 128, Holds: &metrics.Holds{PerRank: 120}}},
+		"two instances":       {pool: metrics.Deployment{Instances: 2, MaxNumSeqs: 70}, isBlamed: true},
+		"two tight instances": {pool: metrics.Deployment{Instances: 2, MaxNumSeqs: 64}},
+	} {
+		s := &metrics.Summary{
+			Load:        &metrics.Load{},
+			Goodput:     &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
+			Measured:    metrics.Measurement{Calls: 10, Good: 9},
+			Deployments: []metrics.Deployment{c.pool},
+			RequestRate: 10,
+		}
+		s.Latencies.TTFT = metrics.Distribution{Mean: 50, Median: 1, P99: 200}
+		s.Latencies.E2E.Mean = 10_050
+
+		chatTraffic().Describe(loadOf(func(a *workload.Settings) { a.Rate = new(10.0) }), s)
+
+		expect.Same(t, name, s.Findings.Has("long_prompts"), c.isBlamed)
+	}
+}
+
 func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesInTheTailOfItsTTFT(t *testing.T) {
 	const medianMs = 40.0 // of TPOT, ITL and E2E
 	limitOn := func(metric string, limitMs float64) func(*metrics.Summary) {
