@@ -171,7 +171,7 @@ func (s *Summary) overloadRemedy(isImbalanced bool) advice.Advice {
 	case s.Scaling.hasOscillatingPool():
 		return advice.On("cluster.scaling", "keep the autoscaler from shrinking the pool so far")
 	case isImbalanced:
-		return advice.On(tunable.Router, "try another router, because this one left some underused")
+		return advice.On(tunable.Router, "try another router, because this one left some instances underused")
 	case s.LatencyModel == Measured:
 		return advice.On("", "lower the load")
 	}
