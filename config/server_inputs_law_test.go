@@ -68,7 +68,8 @@ var samples = map[string]string{
 	"shortest-prefill-aging-factor": "0.7 schedule-policy=shortest-prefill-first",
 	"speculative-algorithm":         "NGRAM", "speculative-num-steps": "2" + eagle, "speculative-num-draft-tokens": "4 speculative-algorithm=NGRAM",
 	"speculative-dflash-block-size": "4 speculative-algorithm=DFLASH", "speculative-dspark-block-size": "4 speculative-algorithm=DSPARK",
-	"speculative-draft-model-path": "me/draft speculative-algorithm=EAGLE3", "speculative-eagle-topk": "4" + eagle,
+	"speculative-draft-model-path": "me/draft speculative-algorithm=EAGLE3",
+	"speculative-eagle-topk":       "4 speculative-num-steps=3 speculative-num-draft-tokens=8" + eagle,
 }
 
 // flagsOf returns NAME=VALUE for a row at another value than its default, and for the flags that it needs.
