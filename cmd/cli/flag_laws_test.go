@@ -74,7 +74,7 @@ var samplesByFlag = map[string]flagSample{
 	"chunked-prefill-size":         {value: "1024", other: "2048"},
 	"disable-radix-cache":          {value: "true"},
 	"speculative-algorithm":        {value: "EAGLE", other: "NGRAM"},
-	"speculative-num-steps":        {value: "2", other: "4", beside: "--speculative-algorithm EAGLE"},
+	"speculative-num-steps":        {value: "2", other: "4", beside: "--speculative-algorithm EAGLE --speculative-eagle-topk 1"},
 	"speculative-num-draft-tokens": {value: "3", other: "5", beside: "--speculative-algorithm NGRAM"},
 	"speculative-eagle-topk":       {value: "4", other: "1", beside: "--speculative-algorithm EAGLE --speculative-num-steps 2"},
 	"speculative-draft-model-path": {value: "org/draft", beside: "--speculative-algorithm EAGLE"},
