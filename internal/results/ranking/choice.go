@@ -39,7 +39,8 @@ type Choice struct {
 	// MovedToPeak says that the Winner's setup has a higher throughput at a lower load, which Trial has.
 	MovedToPeak bool
 
-	// Loss is set if the Winner serves fewer tokens than a rival, or else if a cheaper rival is out for doing so.
+	// Loss is set if a higher load is out for serving fewer tokens than a rival, or else if the Winner serves fewer, or
+	// else if a cheaper rival is out for doing so.
 	Loss *Loss
 
 	// losersByFigure has the trials of other setups or loads that each of the Decisions put out.
@@ -57,6 +58,9 @@ type Decision struct {
 func (c *Choice) IsDecidedBy(figure Figure) bool {
 	return slices.ContainsFunc(c.Decisions, func(d Decision) bool { return d.Figure == figure })
 }
+
+// ForgoesHigherLoad reports whether a setup that is out for its lost work passes a higher load than the Winner.
+func (c *Choice) ForgoesHigherLoad() bool { return c.Loss != nil && c.Loss.Cost == Load }
 
 // choose sets the cost figure and the choice.
 func (k *Ranking) choose(s *study.Sweep, trials []*Trial) {
@@ -88,11 +92,12 @@ func (k *Ranking) choose(s *study.Sweep, trials []*Trial) {
 	if ranksByAgentX {
 		c.decide(contenders, []Decision{{Figure: k.AgentX.Figure}})
 	} else {
-		atHighestLoad := Decision{Figure: Load}.keep(contenders)
+		lossAtHigherLoad := weighLostWorkAcrossLoads(s, costStepOf(s, k.Cost, contenders).Figure, contenders)
+		atHighestLoad := Decision{Figure: Load}.keep(Decision{Figure: Work}.keep(contenders))
 		costStep := costStepOf(s, k.Cost, atHighestLoad)
 		weighLostWork(s, costStep.Figure, atHighestLoad)
 		c.decide(contenders, stepsOf(s, costStep, k.Cost))
-		c.compareWork(s, costStep.Figure)
+		c.compareWork(s, costStep.Figure, lossAtHigherLoad)
 	}
 
 	c.Trial = c.Winner
@@ -116,7 +121,7 @@ func costStepOf(s *study.Sweep, cost Figure, trials []*Trial) Decision {
 
 // stepsOf lists the steps by which a sweep chooses.
 func stepsOf(s *study.Sweep, costStep Decision, cost Figure) []Decision {
-	steps := []Decision{{Figure: Load}, {Figure: Work}, costStep, {Figure: UsedBudget}}
+	steps := []Decision{{Figure: Work}, {Figure: Load}, costStep, {Figure: UsedBudget}}
 	if !mayLimitTTFT(s) {
 		steps = append(steps, Decision{Figure: waitFigure(s), Margin: timeMargin})
 	}

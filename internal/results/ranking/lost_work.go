@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/metrics"
@@ -24,7 +28,48 @@ const (
 type Loss struct {
 	Trial, Rival *Trial
 	Share        float64 // of the rival's input and output tokens; NaN unless the counts show it exactly
-	Cost         Figure  // by which the two compare
+	Cost         Figure  // by which the two compare; [Load] if the Trial has passed a higher one
+}
+
+// weighLostWorkAcrossLoads sets the figure [Work] in trials that pass a higher load than another setup, but serve fewer
+// of their tokens. One stays only if the loss is small, and its load is clearly higher or it clearly beats that setup.
+// The result is the loss of the highest load that is put out, or nil.
+func weighLostWorkAcrossLoads(s *study.Sweep, cost Figure, trials []*Trial) (highest *Loss) {
+	seriesBySetup := map[string][]*Trial{}
+	var highestOfSetups []*Trial
+	for _, t := range orderBy(Load, trials).Trials {
+		if seriesBySetup[t.setup] == nil {
+			highestOfSetups = append(highestOfSetups, t)
+		}
+		seriesBySetup[t.setup] = append(seriesBySetup[t.setup], t)
+	}
+
+	for _, t := range lists.Filter(trials, func(t *Trial) bool { return !t.ServedInFull() }) {
+		for _, rival := range highestOfSetups {
+			if t.setup == rival.setup || Load.compare(t, rival) >= 0 || asksOtherQuestion(t, rival) {
+				continue
+			}
+
+			nearest := nearestInLoad(seriesBySetup[t.setup], rival)
+			share := lostShare(s, nearest, rival)
+			savesClearly := rival.Value(Load) < (1-minSaving)*t.Value(Load) || clearlyBeats(s, cost, nearest, rival)
+			if share <= 0 || (share < maxLostShare && savesClearly) {
+				continue
+			}
+
+			t.figures[Work] = 0
+			if highest == nil || Load.compare(t, highest.Trial) < 0 {
+				highest = &Loss{Trial: t, Rival: rival, Share: exactLostShare(s, nearest, rival), Cost: Load}
+			}
+		}
+	}
+	return highest
+}
+
+// nearestInLoad returns the trial of a series whose tokens compare best with those of a rival.
+func nearestInLoad(series []*Trial, rival *Trial) *Trial {
+	distance := func(t *Trial) float64 { return math.Abs(t.Value(Load) - rival.Value(Load)) }
+	return slices.MinFunc(series, func(a, b *Trial) int { return cmp.Compare(distance(a), distance(b)) })
 }
 
 // weighLostWork sets the figure [Work] in trials at one load. One that serves fewer tokens than another stays only if
@@ -63,11 +108,14 @@ func fullestOf(s *study.Sweep, trials []*Trial) *Trial {
 // servedTokens counts the input and output tokens of the completed requests. If the trial [Trial.hasOwnLength], it is a
 // mean over the requests that were sent.
 func (t *Trial) servedTokens(s *study.Sweep) float64 {
-	tokens := t.Number(summarykey.TotalInputTokens) + t.Number(summarykey.TotalOutputTokens)
 	if t.hasOwnLength(s) {
-		return tokens / t.numRequests
+		return t.totalTokens() / t.numRequests
 	}
-	return tokens
+	return t.totalTokens()
+}
+
+func (t *Trial) totalTokens() float64 {
+	return t.Number(summarykey.TotalInputTokens) + t.Number(summarykey.TotalOutputTokens)
 }
 
 // hasOwnLength reports whether a trial may have been sent more requests than another at its load. Timed clients send
@@ -76,10 +124,31 @@ func (t *Trial) hasOwnLength(s *study.Sweep) bool {
 	return s.IsSearched() || (t.numClients > 0 && !s.Job)
 }
 
-// haveSameRequests reports whether two trials at one load were offered the same work, so that their tokens compare exactly.
+// haveSameRequests reports whether two trials were offered the same work, so that their tokens compare exactly.
 func haveSameRequests(s *study.Sweep, a, b *Trial) bool {
 	hasOtherLength := a.hasOwnLength(s) && a.numRequests != b.numRequests
-	return a.seed == b.seed && !hasOtherLength && !asksOtherQuestion(a, b)
+	return a.seed == b.seed && Load.compare(a, b) == 0 && !hasOtherLength && !asksOtherQuestion(a, b)
+}
+
+// exactLostShare returns [Loss].Share.
+func exactLostShare(s *study.Sweep, t, rival *Trial) float64 {
+	if !haveSameRequests(s, t, rival) {
+		return math.NaN()
+	}
+	return 1 - t.servedTokens(s)/rival.servedTokens(s)
+}
+
+// rejectedShare estimates the part of a trial's tokens that its rejected requests held, from the context length that
+// would serve them all. It is NaN if the trial names no such length.
+func (t *Trial) rejectedShare() float64 {
+	for _, f := range t.Findings {
+		contextTokens, err := strconv.ParseFloat(f.Advice.Value, 64)
+		if f.Code == "rejected" && strings.HasSuffix(f.Advice.Key, tunable.MaxModelLen) && err == nil {
+			rejectedTokens := float64(t.LostRequests() * contextTokens)
+			return rejectedTokens / (rejectedTokens + t.totalTokens())
+		}
+	}
+	return math.NaN()
 }
 
 // lostShare returns the part of the fullest trial's tokens that a trial has not served. If the counts do not show that
@@ -100,6 +169,9 @@ func lostShare(s *study.Sweep, t, fullest *Trial) float64 {
 		share = math.NaN()
 	case math.IsNaN(share), asksOtherQuestion(t, fullest):
 		share = lostRequestShare
+	case hasOtherRequests && t.Findings.Has("rejected") && fullest.ServedInFull():
+		// The rejected prompts are the longest, so room for chance would hide several times maxLostShare.
+		share = optional.IfNaN(t.rejectedShare(), max(share, lostRequestShare))
 	case hasOtherRequests:
 		// Lengths vary about as much as their mean, so chance moves the mean of n requests by up to 2/√n.
 		share = max(share-2/math.Sqrt(min(t.numRequests, fullest.numRequests)), lostRequestShare)
@@ -130,19 +202,18 @@ func excuseSmallLosses(s *study.Sweep, trials []*Trial) {
 	}
 }
 
-// compareWork sets [Choice].Loss.
-func (c *Choice) compareWork(s *study.Sweep, cost Figure) {
+// compareWork sets [Choice].Loss. atHigherLoad comes from [weighLostWorkAcrossLoads].
+func (c *Choice) compareWork(s *study.Sweep, cost Figure, atHigherLoad *Loss) {
 	fullest := fullestOf(s, c.Rivals)
 	lossOf := func(t, rival *Trial) *Loss {
-		loss := &Loss{Trial: t, Rival: rival, Share: math.NaN(), Cost: cost}
-		if haveSameRequests(s, t, rival) {
-			loss.Share = 1 - t.servedTokens(s)/rival.servedTokens(s)
-		}
-		return loss
+		return &Loss{Trial: t, Rival: rival, Share: exactLostShare(s, t, rival), Cost: cost}
 	}
 
-	cheapestOut := orderBy(cost, c.losersByFigure[Work]).Leader()
+	isAtWinnersLoad := func(t *Trial) bool { return Load.compare(t, c.Winner) == 0 }
+	cheapestOut := orderBy(cost, lists.Filter(c.losersByFigure[Work], isAtWinnersLoad)).Leader()
 	switch {
+	case atHigherLoad != nil && Load.compare(atHigherLoad.Trial, c.Winner) < 0:
+		c.Loss = atHigherLoad
 	case lostShare(s, c.Winner, fullest) > 0:
 		c.Loss = lossOf(c.Winner, fullest)
 	case cheapestOut != nil && cost.compare(cheapestOut, c.Winner) < 0:

@@ -1,6 +1,7 @@
 package ranking
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -73,4 +74,45 @@ func TestTimedClientsLoseNoWorkByBeingSlower(t *testing.T) {
 			wantChosen: "fast",
 		},
 	})
+}
+
+func TestTimedClientsCannotWinByTheLongPromptsThatTheyReject(t *testing.T) {
+	for _, c := range []struct{ context, served, want string }{
+		{context: "28672", served: "1650000", want: "long"},
+		{context: "4096", served: "1650000", want: "short"},
+		{served: "1650000", want: "long"},
+		{served: "1760000", want: "short"},
+	} {
+		s, k := rank(withSLO(fixedClients, limitOnTTFT), `
+			setup $/h sent done out   findings context        in
+			long  5   800  800  40000 -        -              1720000
+			short 1   820  816  40000 rejected -`+c.context+" "+c.served)
+
+		expect.Equal(t, c.served+" tokens, and a context of "+c.context, nameOf(s, k.Chosen()), c.want)
+	}
+}
+
+func TestAHigherLoadWinsOnlyIfItLosesLittleAndGainsMuch(t *testing.T) {
+	for _, c := range []struct{ name, rate, price, served, want string }{
+		{name: "0.9 % lost, and 6 % more load", rate: "10.6", price: "1", served: "99100", want: "lossy 10.6"},
+		{name: "0.9 % lost, and 4 % more load", rate: "10.4", price: "1", served: "99100", want: "complete 10"},
+		{name: "the same at half the price", rate: "10.4", price: "0.5", served: "99100", want: "lossy 10.4"},
+		{name: "1.1 % lost, and twice the load", rate: "20", price: "0.5", served: "98900", want: "complete 10"},
+		{name: "nothing lost at the rival's load", rate: "20", price: "1", served: "100000", want: "lossy 20"},
+	} {
+		findings := "rejected"
+		if c.served == "100000" {
+			findings = "-"
+		}
+
+		s, k := rank(withSLO(study.Sweep{}, limitOnTTFT), fmt.Sprintf(`
+			setup    rate  $/h   out meets findings in
+			complete 10    1     0   true  -        100000
+			complete %[1]s 1     0   false -        100000
+			lossy    10    %[2]s 0   true  %[4]s    %[3]s
+			lossy    %[1]s %[2]s 0   true  rejected %[3]s`, c.rate, c.price, c.served, findings))
+
+		expect.Equal(t, c.name, nameOf(s, k.Chosen()), c.want)
+		expect.Equal(t, c.name+": a higher load is out", k.Choice.ForgoesHigherLoad(), c.want == "complete 10")
+	}
 }

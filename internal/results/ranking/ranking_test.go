@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -43,7 +44,9 @@ func rank(s study.Sweep, table string) (*study.Sweep, *Ranking) {
 
 		detailed := study.DetailedRecord{Record: record}
 		for code := range strings.SplitSeq(record["findings"], ",") {
-			detailed.Findings = append(detailed.Findings, metrics.Finding{Code: code, Weight: metrics.Weight(record["weight"])})
+			finding := metrics.Finding{Code: code, Weight: metrics.Weight(record["weight"])}
+			finding.Advice.Key, finding.Advice.Value = tunable.MaxModelLen, record["context"]
+			detailed.Findings = append(detailed.Findings, finding)
 		}
 		records = append(records, detailed)
 	}

@@ -173,7 +173,9 @@ func (v *SweepView) describeWinner() string {
 	if varies(v.records, s.LoadAxis()) {
 		atLoad = placeOf(s, []string{s.LoadAxis()}, winner.Record).Where()
 	}
-	if leader := v.ranking.Speed.Leader(); !s.HasVerdicts() && leader != nil && leader.Value(ranking.Load) > winner.Value(ranking.Load) {
+	leader := v.ranking.Speed.Leader()
+	isBelowLeader := leader != nil && leader.Value(ranking.Load) > winner.Value(ranking.Load)
+	if !s.HasVerdicts() && isBelowLeader && !choice.ForgoesHigherLoad() {
 		atLoad += ", the highest load that passes"
 	}
 	if len(choice.Rivals) < len(atLoadOf(v.ranking.Trials, winner)) && !s.IsSearched() {
@@ -201,8 +203,13 @@ func (v *SweepView) describeOnlyRival() string {
 	if !varies(v.records, s.LoadAxis()) {
 		return "The only setup that passes is " + v.placeOfTrial(winner).Name() + result + "."
 	}
+
+	opening := "The highest load that passes is"
+	if v.ranking.Choice.ForgoesHigherLoad() {
+		opening = "The choice is"
+	}
 	load := placeOf(s, []string{s.LoadAxis()}, winner.Record).Name()
-	return human.Join(" ", "The highest load that passes is", load, v.placeOfSetup(winner).Where()) + result + "."
+	return human.Join(" ", opening, load, v.placeOfSetup(winner).Where()) + result + "."
 }
 
 // nameRivals words the setups that took part in the choice.
@@ -276,8 +283,11 @@ func (v *SweepView) describeLoss() string {
 	}
 	losesTokens := "loses " + amount + " of the tokens that " + nameInList(v.placeOfSetup(loss.Rival)) + " serves."
 
-	if loss.Trial == v.ranking.Choice.Winner {
-		return "The choice, " + nameInList(v.placeOfSetup(loss.Trial)) + ", " + losesTokens
+	switch place := v.placeOfSetup(loss.Trial); {
+	case loss.Trial == v.ranking.Choice.Winner:
+		return "The choice, " + nameInList(place) + ", " + losesTokens
+	case v.ranking.Choice.ForgoesHigherLoad():
+		return "A higher load passes " + place.Where() + ", but that setup " + losesTokens
 	}
 
 	cost, better := figureOf(v.Sweep, loss.Cost), "lower"

@@ -422,3 +422,20 @@ func TestTheEndOfATimedRunPutsNoClientsOut(t *testing.T) {
 		expect.Says(t, c.finding+": the cheapest token", answer.String(), "a token costs least on "+c.wantChosen)
 	}
 }
+
+func TestTheAnswerSaysWhyAHigherLoadIsNotChosen(t *testing.T) {
+	s := &study.Sweep{Axes: []string{tunable.GPU, "arrival.rate"}, Target: ttftWithinOneSecond, Knees: []study.Knee{
+		{Labels: []string{"a"}, Meets: new(4.0)},
+		{Labels: []string{"b"}, Meets: new(2.0), Fails: new(4.0)},
+	}}
+	records := recordsOf(`
+		latency.gpu arrival.rate meets total_input_tokens total_output_tokens findings
+		a           2            true  600                100                 rejected
+		a           4            true  600                100                 rejected
+		b           2            true  900                100
+		b           4            false 900                100`)
+
+	wantAll(t, viewOfRecords(s, records).Screen(false)[0].Title,
+		"At 2 arrivals/s, only b serves every request in full.",
+		"A higher load passes on a, but that setup loses 30 % of the tokens that b serves.")
+}
