@@ -512,6 +512,7 @@ func TestTheClosestSetupIsQuotedByTheFigureInWhichItIsClosest(t *testing.T) {
 
 	for ttftMsOfB, want := range map[string]string{
 		"1700": "attainment is 73.9 % (99 % required)",
+		"3301": "attainment is 73.9 % (99 % required)",
 		"5000": "p99 TTFT is 3.30 s (limit 1 s)",
 	} {
 		records := recordsOf(`
