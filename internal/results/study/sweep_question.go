@@ -84,6 +84,21 @@ func (s *Sweep) IsSuperseded(r Record) bool {
 	})
 }
 
+// IsOverruled reports whether a search has gone on past a trial that missed, and has found its answer at a higher load.
+func (s *Sweep) IsOverruled(r Record) bool {
+	if !s.IsSearched() || r["meets"] != "false" || r[LongerColumn] == "true" {
+		return false
+	}
+
+	load := r.Number(s.Axes[len(s.Axes)-1])
+	isProbe := slices.ContainsFunc(s.Points, func(p Point) bool {
+		return p.Purpose == Searching && !p.Slower && p.Load != nil && *p.Load == load && r.IsOfSeries(s.Axes, p.Labels)
+	})
+	return isProbe && slices.ContainsFunc(s.Knees, func(k Knee) bool {
+		return k.Meets != nil && load < *k.Meets && r.IsOfSeries(s.Axes, k.Labels)
+	})
+}
+
 // IsOfSeries reports whether a trial's values on the leading axes equal labels.
 func (r Record) IsOfSeries(axes, labels []string) bool {
 	return slices.EqualFunc(axes[:len(labels)], labels, func(axis, label string) bool { return r[axis] == label })

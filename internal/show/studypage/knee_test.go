@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -54,4 +55,25 @@ func TestWithoutVerdictsRealServersAreDescribedAtTheHighestThroughput(t *testing
 	// The ranges are for a trial that is worth testing, which an overloaded one is not.
 	records[2]["meets"] = "false"
 	wantAll(t, fmt.Sprint(viewOfRecords(s, records).conditions(false)), "at concurrency 8 with 2 drafts")
+}
+
+func TestAProbeThatMissesBelowTheAnswerIsPutDownToChance(t *testing.T) {
+	s := &study.Sweep{Axes: []string{"arrival.rate"}, Target: ttftWithinOneSecond}
+	s.Knees = []study.Knee{{Meets: new(8.0), Fails: new(16.0), Searched: true}}
+	for load, purpose := range map[float64]study.Purpose{1: study.OnCurve, 2: study.Searching, 8: study.Searching, 16: study.Searching} {
+		s.Points = append(s.Points, study.Point{Load: &load, Purpose: purpose})
+	}
+	records := recordsOf(`
+		arrival.rate meets lowest_attainment
+		1            false 0.98
+		2            false 0.98
+		8            true  1
+		16           false 0.98`)
+
+	var verdicts []string
+	for _, trial := range viewOfRecords(s, records).ranking.Trials {
+		verdicts = append(verdicts, verdictCell(s, trial).Text)
+	}
+
+	expect.Equal(t, "verdicts", verdicts, []string{"no", "no, by chance", "yes", "no"})
 }
