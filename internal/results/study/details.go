@@ -7,7 +7,9 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -51,14 +53,23 @@ func (r *Results) DetailedRecords(metricKeys ...string) (detailed []DetailedReco
 	return detailed
 }
 
-// WithDetails joins the records of a stored sweep to the rows of its sweep.json, by their digests.
-func WithDetails(records []Record, jsonRows []byte) (detailed []DetailedRecord) {
+// WithDetails joins the records of a stored sweep to the rows of its sweep.json, by their digests. Those rows also
+// tell a label such as "True" from a spreadsheet's spelling of a boolean.
+func WithDetails(axes []string, records []Record, jsonRows []byte) (detailed []DetailedRecord) {
 	rowsByDigest := map[string]gjson.Result{}
+	labelsByAxis := map[string][]string{}
 	for _, row := range gjson.ParseBytes(jsonRows).Array() {
 		rowsByDigest[row.Get("digest").Str] = row
+		for _, axis := range axes {
+			labelsByAxis[axis] = lists.AppendMissing(labelsByAxis[axis], row.Get(gjson.Escape(axis)).String())
+		}
 	}
 
 	for _, record := range records {
+		for axis, labels := range labelsByAxis {
+			record[axis] = restoreLabel(record[axis], labels)
+		}
+
 		var row struct {
 			Objectives metrics.ObjectiveResults
 			Findings   metrics.Findings
@@ -78,6 +89,15 @@ func WithDetails(records []Record, jsonRows []byte) (detailed []DetailedRecord) 
 		})
 	}
 	return detailed
+}
+
+// restoreLabel returns the label that [restoreCell] has taken for a boolean, or else the cell as it is.
+func restoreLabel(cell string, labels []string) string {
+	i := slices.IndexFunc(labels, func(label string) bool { return table.NormalizeBool(label) == cell })
+	if i < 0 || slices.Contains(labels, cell) {
+		return cell
+	}
+	return labels[i]
 }
 
 // AddTrial fills in what the trial's own file has.

@@ -98,3 +98,13 @@ func TestAnErrorInTheResultsNamesTheirFileOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestALabelKeepsTheSpellingOfItsBoolean(t *testing.T) {
+	const axis = "engine.enable_prefix_caching"
+	records, err := parseRecords(ResultsFile, strings.NewReader(writtenResults([]string{"True", "a"}, []string{"false", "a"})))
+	expect.NoError(t, err)
+
+	detailed := WithDetails([]string{axis}, records, []byte(`[{"`+axis+`": "True"}, {"`+axis+`": false}]`))
+
+	expect.Equal(t, "labels", []string{detailed[0].Record[axis], detailed[1].Record[axis]}, []string{"True", "false"})
+}

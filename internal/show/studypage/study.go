@@ -50,7 +50,7 @@ func OpenStudy(result stored.Result) (*Study, error) {
 
 	var s storedSweep
 	err = study.Read(result.Path(study.SweepFile), study.SweepSchema, &s)
-	detailed := study.WithDetails(records, s.Rows)
+	detailed := study.WithDetails(s.Axes, records, s.Rows)
 	addStoredTrials(detailed, result.Path(study.TrialsDir))
 	return newSweepStudy(viewOf(&s.Sweep, detailed), rangesOf(s.Rows)), err
 }

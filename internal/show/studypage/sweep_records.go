@@ -50,5 +50,5 @@ func ReadSweepHeadline(document []byte) (string, error) {
 	for _, row := range gjson.ParseBytes(s.Rows).Array() {
 		records = append(records, study.RecordOfJSON(row))
 	}
-	return viewOf(&s.Sweep, study.WithDetails(records, s.Rows)).answer().headline, nil
+	return viewOf(&s.Sweep, study.WithDetails(s.Axes, records, s.Rows)).answer().headline, nil
 }
