@@ -194,3 +194,29 @@ func TestSetupsOfEqualCostTie(t *testing.T) {
 
 	wantIn(t, visibleText(got["headline"]), "A and B tie for the lowest cost.")
 }
+
+func TestACloseLeadIsDoubtedOnlyInAPredictedCost(t *testing.T) {
+	for _, c := range []struct {
+		name, gpuOfB, costOfA, costOfB string
+		isDoubted                      bool
+	}{
+		{"a job at 1.2 times the cost", "l4", `"job":{"usd":1}`, `"job":{"usd":1.2}`, true},
+		{"a job at 1.3 times the cost", "l4", `"job":{"usd":1}`, `"job":{"usd":1.3}`, false},
+		{"a job on the same hardware", "h100", `"job":{"usd":1}`, `"job":{"usd":1.2}`, false},
+		{"the price of an hour", "l4", `"job":null`, `"job":null`, false},
+	} {
+		result := func(gpus float64, gpu, cost string) string {
+			edits := strings.NewReplacer(`"percentile"`, cost+`,"percentile"`, `"model"`, `"gpu":"`+gpu+`","model"`)
+			return edits.Replace(sweepJSON(gpus, true))
+		}
+		cards := map[string]string{"sweep": result(5, "h100", c.costOfA), "--instances=6": result(6, c.gpuOfB, c.costOfB)}
+
+		got := startServer(t, fakeSearchRunner("", cards)).postForm("/answer", "b.gpu", c.gpuOfB, "b.instances", "6")
+
+		headline := visibleText(got["headline"])
+		wantIn(t, headline, "A is the cheapest.")
+		if strings.Contains(headline, "The lead over B is within the prediction error.") != c.isDoubted {
+			t.Errorf("%s: %s", c.name, headline)
+		}
+	}
+}

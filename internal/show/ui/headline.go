@@ -10,6 +10,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -61,21 +62,23 @@ func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	byPrice = !slices.ContainsFunc(meeting, func(setup *setupResult) bool {
 		return setup.trialAtUserLoad().USDPerHour == nil
 	})
-	cost := func(setup *setupResult) float64 {
-		usd, size := setup.cost()
-		if byPrice {
-			return usd
-		}
-		return size
-	}
 
 	best = meeting[0]
 	for _, setup := range meeting {
-		if cost(setup) < cost(best) {
+		if setup.comparedCost(byPrice) < best.comparedCost(byPrice) {
 			best = setup
 		}
 	}
 	return best, byPrice
+}
+
+// comparedCost returns the cost by which [bestSetup] chooses.
+func (r *setupResult) comparedCost(byPrice bool) float64 {
+	usd, size := r.cost()
+	if byPrice {
+		return usd
+	}
+	return size
 }
 
 // renderHeadline shows the answer in one sentence, followed by its basis or by advice.
@@ -125,24 +128,24 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
 	if len(setups) > 1 {
 		basis += " Of the setups that " + form.goalText() + ", " + describeCheapest(setups, setup, byPrice) + "."
+		basis = human.Join(" ", basis, doubtCheapest(form, setups, setup, byPrice))
 	}
 	return headlineText(title, human.Join(" ", setup.headline, setup.capacityCostText(form), basis))
 }
 
+// costText formats [setupResult.comparedCost]. Costs that read the same on the cards count as equal.
+func (r *setupResult) costText(byPrice bool) string {
+	if byPrice {
+		return page.Dollars(r.comparedCost(byPrice))
+	}
+	return human.Short(r.comparedCost(byPrice))
+}
+
 // describeCheapest names the best setup, and with it the others that meet the SLO at the same cost.
 func describeCheapest(setups []*setupResult, best *setupResult, byPrice bool) string {
-	// Costs that read the same on the cards count as equal.
-	costText := func(setup *setupResult) string {
-		usd, size := setup.cost()
-		if byPrice {
-			return page.Dollars(usd)
-		}
-		return human.Short(size)
-	}
-
 	var letters []string
 	for _, setup := range simulatedSetups(setups) {
-		if setup.meetsSLO() && costText(setup) == costText(best) {
+		if setup.meetsSLO() && setup.costText(byPrice) == best.costText(byPrice) {
 			letters = append(letters, strings.ToUpper(setup.letter))
 		}
 	}
@@ -157,6 +160,33 @@ func describeCheapest(setups []*setupResult, best *setupResult, byPrice bool) st
 	default:
 		return names + " needs the least GPU time"
 	}
+}
+
+// doubtCheapest returns a sentence on the setups over which the best one leads by less than the prediction error, or "".
+// The cost of a job or of an autoscaled fleet is predicted, and that of a fixed fleet's hour is not.
+func doubtCheapest(form *checkedForm, setups []*setupResult, best *setupResult, byPrice bool) string {
+	var letters []string
+	for _, rival := range simulatedSetups(setups) {
+		isPredicted := best.trialAtUserLoad().Job != nil || best.isAutoscaled() || rival.isAutoscaled()
+		if !isPredicted || !rival.meetsSLO() || rival.costText(byPrice) == best.costText(byPrice) {
+			continue
+		}
+
+		changesKey := func(key string) bool {
+			return slices.ContainsFunc(setupFields, func(f formField) bool {
+				return f.configKey == key && form.get(f.forSetup(best.letter)) != form.get(f.forSetup(rival.letter))
+			})
+		}
+		lead := compare.PredictedLead(rival.comparedCost(byPrice) / best.comparedCost(byPrice))
+		if compare.ModelErrorBetween(best.deployments, rival.deployments, changesKey).Covers(lead) {
+			letters = append(letters, strings.ToUpper(rival.letter))
+		}
+	}
+
+	if letters == nil {
+		return ""
+	}
+	return "The lead over " + page.ListOf(letters) + " is within the prediction error."
 }
 
 // priceText continues a sentence with the price of an hour, or with the duration and the price of a job.
