@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 func TestTheFrontierNamesTheCheapestGPUAtEachSpeed(t *testing.T) {
@@ -166,4 +167,20 @@ func TestATieIsNoLead(t *testing.T) {
 
 	expect.Equal(t, "leaders", both.describeLeaders(both.curves),
 		"on b at 20 tokens/s per user or less, and on a and b equally from 100")
+}
+
+func TestFleetsOnOtherGPUTypesCompareOnlyByTheirPrices(t *testing.T) {
+	fleet := func(gpu string, gpus int, usdPerHour *float64) *study.Fleet {
+		pool := metrics.Deployment{GPU: gpu, Instances: gpus, TensorParallel: 1, DataParallel: 1, PipelineParallel: 1}
+		return &study.Fleet{GPUs: float64(gpus), USDPerHour: usdPerHour, Meets: true, Deployments: []metrics.Deployment{pool}}
+	}
+	best := fleet("h100", 2, new(6.0))
+
+	for want, today := range map[string]*study.Fleet{
+		"can be compared only with a price for each": fleet("l4", 8, nil),
+		"That saves $2.00 an hour":                   fleet("l4", 8, new(8.0)),
+		"That saves 6 GPUs":                          fleet("h100", 8, nil),
+	} {
+		wantAll(t, compareWithToday(best, today), want)
+	}
 }

@@ -184,3 +184,17 @@ func TestASearchIsHeldAgainstTheCheapestFleetOfAll(t *testing.T) {
 	got = s.postForm("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10", "margin", "0")
 	wantIn(t, visibleText(got["trials"]), "for setup B; the cheapest so far has 4 GPUs for $10.00")
 }
+
+func TestASizeThatChanceHasChosenIsNotShown(t *testing.T) {
+	for byChance, want := range map[string]string{"true": "chance decides how many GPUs you need", "false": "slower need 7 GPUs"} {
+		answer := `{"sensitivity":{"slower":{"gpus":7},"slower_by_chance":` + byChance + `},` + threeReplicas[1:]
+		s := startServer(t, fakeSearchRunner(answer, map[string]string{"--instances=3": sweepJSON(3, true)}))
+
+		text := visibleText(s.postForm("/fleet", "margin", "0")["fleet"])
+
+		wantIn(t, text, want)
+		if byChance == "true" && strings.Contains(text, "7 GPUs") {
+			t.Errorf("the page names a size: %s", text)
+		}
+	}
+}
