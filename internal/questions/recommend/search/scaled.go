@@ -70,13 +70,13 @@ func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float
 	return t, err
 }
 
-// runOnCopies runs a trial without recording it among the outcomes. A run of a sensitivity case may be aborted, and so may
-// one on slower servers, which only breaks a tie. The others give the figures of the headroom.
+// runOnCopies runs a trial without recording it among the outcomes. Only a run of a sensitivity case may be aborted.
+// The runs that break a tie are close to the fleet's limit, where the misses of a warm-up would abort some that pass.
 func (s *Search) runOnCopies(
 	ctx context.Context, b *config.Base, copies sweep.Repetition,
 ) (*study.Trial, *sweep.Point, error) {
 	traffic := s.traffic
 	traffic.Copies = copies
 	traffic.NoGaps = true
-	return traffic.Run(ctx, s.scope.Lab, b, traffic.Opposite != nil || traffic.Slowdown != 0)
+	return traffic.Run(ctx, s.scope.Lab, b, traffic.Opposite != nil)
 }
