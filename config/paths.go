@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/parameter"
@@ -61,8 +62,11 @@ func (s *pathSetting) isPath(dir string) bool {
 			return false
 		}
 	}
-	_, err := input.Stat(relativeTo(dir, *s.path))
-	return err == nil
+
+	// A GPU is described by a file, and people name the folder of a run after its GPU.
+	info, err := input.Stat(relativeTo(dir, *s.path))
+	isFolderOfGPU := err == nil && info.IsDir() && strings.HasSuffix(s.key, ".gpu")
+	return err == nil && !isFolderOfGPU
 }
 
 // anchorPaths makes paths relative to the working directory instead of the file that names them. dirOf
