@@ -21,6 +21,8 @@ type loadMeter struct {
 	emptiedSlots int           // slots whose last task has ended
 	burstCalls   int           // calls that the idle cap moved to one instant
 
+	callTimesMs metrics.Moments // of all completed calls of a closed loop, also those outside the window
+
 	// similarStartsMs holds the start times in which lockstep.go looks for synchronized clients. They are kept for
 	// users whose tasks have similar output lengths, and for staggered slots (see isStaggered).
 	similarStartsMs []float64
@@ -100,7 +102,13 @@ func (m *loadMeter) burstMs() float64 {
 // recordEnd records the end of a call. Only completed calls count, since the event loop need not report the calls that
 // the end of the run cuts off.
 func (m *loadMeter) recordEnd(call *sentCall, status metrics.Status, endMs float64) {
-	if m.closedLoopSlots() == nil && status == metrics.Completed {
+	if status != metrics.Completed {
+		return
+	}
+
+	if m.closedLoopSlots() == nil {
 		m.ages.add(call.sentMs-call.taskStartMs, endMs-call.taskStartMs)
+	} else {
+		m.callTimesMs.Add(endMs - call.sentMs)
 	}
 }
