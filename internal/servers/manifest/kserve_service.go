@@ -219,14 +219,8 @@ func preferStatedCommands(servers []*container) (preferred, setAside []*containe
 func unusedServicesNote(unused, servers []*container) string {
 	var names []string
 	for _, c := range unused {
-		name := c.object.name
-		hasNamesake := slices.ContainsFunc(servers, func(other *container) bool {
-			return other.object != c.object && other.object.name == name
-		})
-		if hasNamesake && c.object.namespace != "" {
-			name = c.object.namespace + "/" + name
-		}
-		names = lists.AppendMissing(names, displayName(name))
+		ofOtherObjects := lists.Filter(servers, func(other *container) bool { return other.object != c.object })
+		names = lists.AppendMissing(names, displayName(c.workloadName(ofOtherObjects)))
 	}
 	if names == nil {
 		return ""

@@ -193,6 +193,19 @@ func TestAStatedCommandComesBeforeAnLLMInferenceService(t *testing.T) {
 	}
 }
 
+func TestTheAdvisedNameSelectsAServiceBesideItsNamesake(t *testing.T) {
+	for _, fields := range []string{mainWith("", ""), "replicas: 2", "prefill: {}"} {
+		files := llmServiceOf(fields) + serverOf("prod/chat", "app: docs")
+		_, advisedName, _ := strings.Cut(readManifest(t, files).UnusedServices, "--workload ")
+
+		d, err := Read([]File{{"a.yaml", []byte(files)}}, strings.TrimSuffix(advisedName, "."))
+
+		expect.NoError(t, err)
+		expect.Equal(t, fields+": the note", d.UnusedServices, "")
+		expect.Equal(t, fields+": the kind", d.Sites[0].workloads[0].leader().object.kind, llmServiceKind)
+	}
+}
+
 func TestAnUnusedLLMInferenceServiceLeavesThePickerItsServers(t *testing.T) {
 	files := serverOf("prod/docs", "app: docs") + pickerOf("epp", "--pool-name=p", 2)
 
