@@ -44,7 +44,8 @@ var (
 	loadHeading    = lazyregexp.New(
 		`\b(conc|concur\w*|clients|users|parallel|threads|streams|qps|rps|req/s|batch|bs|(req(uest)?|arrival) rate)\b|^rate\b|并发`)
 	ttftHeading       = lazyregexp.New(`\b(ttft|first token)`)
-	statisticHeading  = lazyregexp.New(`\b(mean|avg|average|median|min|max|std\w*|p\d+|\d+th)\b`)
+	statisticHeading  = lazyregexp.New(`\b(mean|avg|average|median|p\d+|\d+th)\b`)
+	spreadHeading     = lazyregexp.New(`\b(min|max|std\w*)\b`)
 	inputHeading      = lazyregexp.New(`^(num )?(input|prompt) (tokens|len|length)$`)
 	throughputHeading = lazyregexp.New(`throughput|tput\b.*\b[tr]ps|吞吐`)
 	requestHeading    = lazyregexp.New(`\b(timestamp|arrival time|(start|end|created)( time| at)?$|req(uest)? ?id|^id$)`)
@@ -73,10 +74,13 @@ func summarizesRuns(text []byte) bool {
 }
 
 // summarizesTTFT reports whether the headings have the TTFT only as a statistic. A single request has one value of it.
+// A maximum alone proves nothing, because it may be a request's limit.
 func summarizesTTFT(headings []string) bool {
 	ttfts := lists.Filter(headings, ttftHeading.MatchString)
+	ttfts = slices.DeleteFunc(ttfts, spreadHeading.MatchString)
+
 	isPlain := func(heading string) bool { return !statisticHeading.MatchString(heading) }
-	return ttfts != nil && !slices.ContainsFunc(ttfts, isPlain)
+	return len(ttfts) > 0 && !slices.ContainsFunc(ttfts, isPlain)
 }
 
 // tablesIn returns the runs of lines that some separator divides into equally many cells.

@@ -34,6 +34,7 @@ func TestRequestsAndProseAreNoTableOfResults(t *testing.T) {
 		"concurrency,input_tokens,output_tokens,ttft_ms\n" + strings.Repeat("4,100,10,50\n", 20),
 		"concurrency,input_tokens,ttft_ms,throughput\n4,101,50,9\n4,230,52,9\n4,87,49,9\n",
 		"timestamp,concurrency,ttft_ms,server_avg_ttft\n1,4,50,55\n2,8,60,55\n",
+		"timestamp,concurrency,max_ttft_ms,latency_ms\n1,4,500,700\n2,8,500,720\n",
 		"hit_rate,ttft_ms\n0.5,50\n",
 		"At concurrency 4, the TTFT was low.\nLater, it rose.\n",
 		`{"concurrency":4,"ttft":50}` + "\n" + `{"concurrency":8,"ttft":60}`,
