@@ -33,7 +33,9 @@ func (r *comparedRun) computeCoverage() {
 	cutOffMs := r.Figure(summarykey.TasksProfileCutOffMs)
 	windowEndMs := r.StartMs + float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
 
-	firstMs, tokens, classes := r.FirstTokenTimesMs(), r.Requests.Numbers("output_tokens"), r.Requests.Texts("class")
+	firstMs := r.FirstTokenTimesMs()
+	tokens := r.Requests.Numbers("output_tokens")
+	classes := r.Requests.Texts("class")
 	rule := metrics.CutOffRule{Measured: &r.Measurement, Slowest: r.slowestCalls(), LoadEndMs: cutOffMs, SLA: r.Targets()}
 	isSpared := func(i int) bool {
 		call := metrics.CutOffCall{
