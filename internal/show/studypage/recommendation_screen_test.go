@@ -118,7 +118,14 @@ func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {
 		"no margin about 6 GPUs for $15.00 an hour would do with --margin 0", "but it lacks the margin", "No cheaper fleet was found with this margin")
 	wantNone(t, screen, "if slower", "replaces", "P/D disaggregation, wh")
 	wantAll(t, html, "With no margin, the SLO takes about 6 GPUs")
-	wantNone(t, html, "Disaggregated on h100")
+	wantNone(t, html, "Disaggregated on h100", "chance decides")
+
+	r.Sensitivity.SlowerByChance = true
+	screen = strings.Join(strings.Fields(printedScreen(t, AnswerScreen{}, r)), " ")
+	_, html = screenAndPage(t, r)
+
+	wantAll(t, screen, "would do with --margin 0. With the margin, the requests that miss", "chance decides")
+	wantAll(t, html, "With the margin, the requests that miss")
 }
 
 func TestTheFirstSentenceSaysWhyAFleetLacksTheDefaultMargin(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/show/studypage"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -28,7 +29,7 @@ func marginText(rec *study.Recommendation) string {
 	if plain := rec.Sensitivity.AsPredicted; plain != nil && plain.Digest != rec.Best.Digest {
 		text += " With no margin, it takes about " + fleetSizeText(plain) + "."
 	}
-	return text
+	return human.Join(" ", text, human.Sentence(studypage.ChanceOfMargin(rec)))
 }
 
 // marginRemark mentions a setup that meets the SLO for less than the fleet with a margin, which may be nil.
