@@ -56,6 +56,9 @@ def without_device() -> None:
     wrap(torch.Tensor, "pin_memory", lambda _, tensor: tensor)
     wrap(torch, "zeros", lambda original, *shape, pin_memory=False, **options: original(*shape, **options))
 
+    # SGLang leaves 10 GiB of host memory free, and would refuse even these tiny pools on a small or busy machine.
+    vars(import_module("sglang.srt.mem_cache.pool_host.base"))["HICACHE_HOST_MEMORY_RESERVE_BYTES"] = 0
+
 
 def arguments(tiers: Case) -> Case:
     """The server's settings for the tiers."""
