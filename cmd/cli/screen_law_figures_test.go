@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"regexp"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/objective"
 )
 
 // printedFigure is a number in a sentence.
@@ -111,6 +114,7 @@ var figureMeanings = []figureMeaning{
 	{verbs: "sweep", words: `job costs.*\$#`, paths: []string{"row.usd"}},
 	{verbs: "sweep", words: `job (?:takes|ends).*#ms`, paths: []string{"row.duration_ms"}},
 	{verbs: "sweep", words: `attainment.*#%`, paths: []string{"row.attainment", "row.lowest_attainment"}},
+	{verbs: "sweep", words: `#% of the \w+ exceed the limit of (p\d+) (TTFT|TPOT|ITL|E2E)`, derive: fractionsOverLimit},
 	{verbs: "sweep", words: `only # of`, paths: []string{"row.completed_requests"}},
 	{verbs: "sweep", words: lastLatency + `#ms`, paths: latencyPaths("row.")},
 	// The remaining numbers name a run, or are counts that [rankingFaults] checks.
@@ -169,6 +173,17 @@ var figureMeanings = []figureMeaning{
 // latencyPaths returns the fields for the groups of [lastLatency].
 func latencyPaths(prefix string) []string {
 	return []string{prefix + "${1}_${2}_ms", prefix + `objectives.#(metric=="${2}")#|#(statistic=="${1}")#.value_ms`}
+}
+
+// fractionsOverLimit returns, for each objective of each row of a sweep, the fraction of its samples beyond the limit.
+func fractionsOverLimit(sweep gjson.Result, _ []string) (fractions []float64) {
+	for _, stored := range sweep.Get("rows.#.objectives|@flatten").Array() {
+		var result objective.Result
+		if json.Unmarshal([]byte(stored.Raw), &result) == nil {
+			fractions = append(fractions, objective.MeanCost(result))
+		}
+	}
+	return fractions
 }
 
 // throughputPaths returns the fields of a rate, over the measurement window and over the whole run.
@@ -331,6 +346,9 @@ func valuesAt(document gjson.Result, path string, figure printedFigure) (values 
 	// A summary calls the E2E latency e2e_latency, and other documents e2e.
 	for _, object := range objects {
 		values = append(values, numbersIn(object.Get(path))...)
+		if latency, isMedian := strings.CutPrefix(path, "p50_"); isMedian {
+			values = append(values, numbersIn(object.Get("median_"+latency))...)
+		}
 		if strings.HasSuffix(path, "_e2e_ms") {
 			values = append(values, numbersIn(object.Get(strings.TrimSuffix(path, "ms")+"latency_ms"))...)
 		}
