@@ -139,6 +139,7 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 	// Decide whether the runs allow a verdict, and by which statistical method.
 	c.Changed = c.changedSettings()
 	c.MixesVersions = c.mixesVersions()
+	c.StaleBaseline = c.whyBaselineIsStale()
 	c.compareWork()
 	c.noteLessWork()
 	c.chooseMethod(obstacle)

@@ -34,6 +34,10 @@ type runFixture struct {
 	without  string  // summary key to set to null
 	pool     *metrics.Deployment
 	config   string // as JSON, in place of the seed
+
+	version  string // of Reprise
+	load     string // the summary's section, as JSON
+	windowed bool
 }
 
 func (f runFixture) open(t *testing.T) *runs.Run {
@@ -91,6 +95,18 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	}
 	if f.config != "" {
 		info["config"] = json.RawMessage(f.config)
+	}
+	if f.version != "" {
+		info["tool"], info["seed"] = object{"version": f.version}, f.seed
+	}
+	if f.version != "" && f.live {
+		info["live"] = object{}
+	}
+	if f.load != "" {
+		summary["load"] = json.RawMessage(f.load)
+	}
+	if f.windowed {
+		summary["measured"] = &metrics.Measurement{Windowed: true, EndMs: 1000 * float64(n), Calls: int64(n), Good: -1}
 	}
 	if f.live {
 		info["kind"] = "live"

@@ -109,6 +109,8 @@ type Result struct {
 	SameRequests bool `json:"-"`
 	// MixesVersions is set if the sides are simulations by different versions of Reprise.
 	MixesVersions bool `json:"-"`
+	// StaleBaseline says why no gate can be decided between two releases, and what to do. It is "" if one can.
+	StaleBaseline string `json:"-"`
 	// Checks has the figures that the gates were applied to.
 	Checks []Check `json:"-"`
 	// IsTimedLoop is set if all runs kept the same closed loop going for a fixed time, so that their request counts

@@ -1,0 +1,60 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+)
+
+// whyBaselineIsStale returns a reason to decide no gate if different releases wrote the sides, and measured them in
+// different ways. A changed default can then hide a regression, or look like one. Otherwise it returns "". Within one
+// release, such a difference is the user's own choice.
+func (c *comparison) whyBaselineIsStale() string {
+	for _, base := range c.runsBySide[0] {
+		for _, new := range c.runsBySide[1] {
+			baseVersion, newVersion := base.Info.Tool.Version, new.Info.Tool.Version
+			if baseVersion == newVersion || baseVersion == "" || newVersion == "" || base.IsLog() || new.IsLog() {
+				continue
+			}
+
+			if difference := c.describeMeasuringChange(base, new); difference != "" {
+				return fmt.Sprintf("the sides are from Reprise %s and %s, and %s", baseVersion, newVersion, difference)
+			}
+		}
+	}
+	return ""
+}
+
+// describeMeasuringChange returns a clause with its remedy if two runs were measured in different ways, or else "". It
+// never compares the lengths of their warm-ups or windows, because those depend on the servers' speed.
+func (c *comparison) describeMeasuringChange(base, new *comparedRun) string {
+	const remedy = "Run the baseline again with this release"
+	hasWarmUp := func(r *comparedRun) bool { return r.Figure(summarykey.LoadWarmUpS) > 0 }
+
+	switch {
+	case hasWarmUp(base) != hasWarmUp(new):
+		return "only one has a warm-up. " + remedy
+	case base.Measured().Windowed != new.Measured().Windowed:
+		return "only one is measured in a window. " + remedy
+	case base.hasGeneratedTraffic() && new.hasGeneratedTraffic() && !slices.Equal(c.seedsOf(0), c.seedsOf(1)):
+		if seeds := c.seedsOf(0); len(seeds) == 1 {
+			return fmt.Sprintf("their traffic has different seeds. %s, or give the new side --seed %d", remedy, seeds[0])
+		}
+		return "their traffic has different seeds. " + remedy
+	}
+	return ""
+}
+
+func (r *comparedRun) hasGeneratedTraffic() bool {
+	return r.Summary.Get(summarykey.LoadAssumed).IsObject()
+}
+
+// seedsOf returns the distinct seeds of a side's runs in rising order.
+func (c *comparison) seedsOf(side int) (seeds []int64) {
+	for _, r := range c.runsBySide[side] {
+		seeds = append(seeds, r.Info.Seed)
+	}
+	slices.Sort(seeds)
+	return slices.Compact(seeds)
+}
