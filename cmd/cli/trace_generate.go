@@ -231,6 +231,10 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 		lengths.WindowS = 1.5 * float64(spec.Tasks) / (1 - cachedFraction) / *load.Rate
 	}
 
+	if !flags.Changed("seed") {
+		spec.Seed = uint64(config.DefaultSeed(&load, traffic.Spread))
+	}
+
 	t, err := traffic.AtRate(&load, lengths, spec.Seed, flags.Changed("tasks"))
 	if err == nil && !flags.Changed("tasks") {
 		printRemark(cmd.ErrOrStderr(), fmt.Sprintf(

@@ -6,14 +6,54 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/setting"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/trace"
+	"github.com/reprise-sim/reprise/internal/workload"
 	"github.com/reprise-sim/reprise/internal/workload/frommeans"
 )
 
 const spreadKey = "trace.spread"
+
+// The seeds of a run whose inputs state none.
+const (
+	usualSeed = 42
+	// All runs at a rate begin with the same draws, so a lucky sample would be a bias. Of the first 3,000 prompts of
+	// usualSeed, only 10 exceed six times the mean, where 16 are typical. Its p99 TTFT is therefore about 15 % too low.
+	// The sample of this seed is typical at a rate, but has too many misses in a closed loop.
+	seedAtRate = 5
+)
+
+// DefaultSeed returns the seed of traffic that is generated from means, if no input states one. spread is that of its
+// lengths.
+func DefaultSeed(load *workload.Settings, spread float64) int64 {
+	if spread > 0 && load.Rate != nil && !frommeans.IsJob(load) {
+		return seedAtRate
+	}
+	return usualSeed
+}
+
+// defaultSeed returns the seed that the configuration has if no input states one.
+func (c *Config) defaultSeed() int64 {
+	if c.isServing || !c.Trace.isAssumed() {
+		return usualSeed
+	}
+	return DefaultSeed(&c.Arrival, optional.Or(c.Trace.Spread, frommeans.DefaultSpread))
+}
+
+// runSeed returns the seed of a run, also before the configuration is resolved.
+func (c *Config) runSeed() int64 {
+	if c.isSet(tunable.Seed) {
+		return c.Seed
+	}
+	return c.defaultSeed()
+}
+
+// Seed returns the seed of a run of b. Unless b states it, it depends on the traffic and its load.
+func (b *Base) Seed() int64 { return b.config.runSeed() }
 
 // isAssumed reports whether the traffic is assumed: described by mean values, such as trace.input, instead of a trace.
 func (t *Trace) isAssumed() bool {
@@ -156,7 +196,7 @@ func (c *Config) checkTraffic() error {
 func (c *Config) sampleTraffic(t *frommeans.Traffic) (sample trace.Trace, err error) {
 	err = t.Validate()
 	if err == nil {
-		sample, err = t.Sample(uint64(c.Seed))
+		sample, err = t.Sample(uint64(c.runSeed()))
 	}
 	return sample, setting.InSection("trace", err)
 }

@@ -202,7 +202,7 @@ func (t *tuner) addChoice(ctx context.Context, result *Result) error {
 func (t *tuner) firstMissedSeed(ctx context.Context, base *config.Base) (*int64, error) {
 	const numOtherSeeds = 3
 	for i := range int64(numOtherSeeds) {
-		seed := (base.Written().Seed + 1 + i) & math.MaxInt64
+		seed := (base.Seed() + 1 + i) & math.MaxInt64
 		reseeded, err := base.With(assignJSON(tunable.Seed, seed))
 		if err != nil {
 			return nil, err

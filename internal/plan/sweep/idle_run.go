@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/workload"
@@ -36,7 +37,9 @@ func (tb *TrialBuilder) idlePoint(b *config.Base) (*Point, error) {
 	}
 
 	changes := []keys.Assignment{newAssignment("arrival.mode", workload.ModeConcurrency), newAssignment(Concurrency, 1)}
-	if loaded.Plan.Assumed == nil {
+	if loaded.Plan.Assumed != nil { // the default seed depends on the load, but the client needs the same lengths
+		changes = append(changes, newAssignment(tunable.Seed, loaded.Plan.Seed))
+	} else {
 		numCalls := min(MaxIdleLogCalls, optional.Or(loaded.Plan.Limits.Requests, MaxIdleLogCalls))
 		changes = append(changes, newAssignment("limits.requests", numCalls))
 	}

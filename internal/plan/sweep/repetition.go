@@ -51,7 +51,7 @@ func (r Repetition) Point(builder *TrialBuilder, b *config.Base) (*Point, error)
 	}
 
 	changes := []keys.Assignment{
-		newAssignment(tunable.Seed, trial.NextSeed(b.Written().Seed)),
+		newAssignment(tunable.Seed, trial.NextSeed(b.Seed())),
 	}
 	if calls := b.Written().Limits.Requests; calls != nil {
 		changes = append(changes, newAssignment("limits.requests", min(*calls*r.Copies, math.MaxInt32)))
