@@ -146,6 +146,9 @@ func (c *Config) assumedTraffic() *frommeans.Traffic {
 	return traffic
 }
 
+// AssumedTraffic returns the traffic that is generated from means, or nil if the calls come from a trace.
+func (p Point) AssumedTraffic() *frommeans.Traffic { return p.assumedTraffic() }
+
 // needsUsualDuration reports whether a brief run could end before a limit, a fault or an autoscaler has had its effect.
 func (c *Config) needsUsualDuration() bool {
 	hasLimit := c.Limits.Requests != nil || c.Limits.MaxSimTimeMs != nil

@@ -43,7 +43,7 @@ func (p *Point) withLoweredLimits(file *config.Base) *config.Base {
 
 	assignments := p.resolved.LoweredSettings()
 	if traffic := p.Plan.Assumed; traffic != nil {
-		assignments = append(assignments, newAssignment("trace.context", traffic.Context))
+		assignments = append(assignments, newAssignment(ContextKey, traffic.Context))
 	}
 	file, _ = file.With(assignments...) // valid assignments
 	return file

@@ -202,6 +202,7 @@ func (tb *TrialBuilder) searchKnees(
 
 	sweep := summarizeSearch(g.Names(), rows, tb.Target)
 	sweep.HasStatedLength = HasStatedLength(base)
+	sweep.SharedContexts = tb.sharedContexts.Tokens()
 	if later.holds() {
 		sweep.Findings = AfterLaterTrafficHeld(sweep.Findings)
 	}

@@ -42,6 +42,8 @@ func (tb *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 	if err := g.Check(base); err != nil {
 		return err
 	}
+
+	tb.sharedContexts = g.shareContexts(base)
 	if err := tb.Open(base, g); err != nil {
 		return err
 	}
@@ -95,6 +97,7 @@ func (tb *TrialBuilder) runListed(
 	if later.holds() {
 		s.Findings = AfterLaterTrafficHeld(s.Findings)
 	}
+	s.SharedContexts = tb.sharedContexts.Tokens()
 	s.VariesDrafts = slices.ContainsFunc(g, IsDraftsAxis)
 
 	if tb.SlowerFactor > 0 {

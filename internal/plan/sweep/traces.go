@@ -47,6 +47,9 @@ func (tb *TrialBuilder) Open(base *config.Base, g Grid) error {
 		}
 
 		keyBeforeOpen := traceKey(cfg)
+		if tokens := tb.sharedContexts.ofMeans(cfg); tokens > 0 {
+			cfg = withContext(cfg, tokens)
+		}
 		t, err := cfg.OpenTrace()
 		if err != nil {
 			return err

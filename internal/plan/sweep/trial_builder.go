@@ -54,6 +54,8 @@ type TrialBuilder struct {
 
 	isSweepSearch bool // each point of the grid gets its lengths here, whereas a recommendation states them itself
 
+	sharedContexts SharedContexts // of a sweep's grid
+
 	tracesBySettings map[string]openedTrace
 	rebuiltTraces    []*frommetrics.Trace // see [Folder.Keep]
 	repeatRule       *repeats.Rule        // nil without [TrialBuilder.RepeatShortTrace]
@@ -115,6 +117,10 @@ func (tb *TrialBuilder) BeginSearch(lengths SearchLengths) {
 
 // Point resolves a configuration. An error means that it is impossible.
 func (tb *TrialBuilder) Point(cfg *config.Base) (*Point, error) {
+	if tokens := tb.sharedContexts.For(cfg); tokens > 0 {
+		cfg = withContext(cfg, tokens)
+	}
+
 	resolved, err := cfg.Resolve()
 	if err != nil {
 		tb.lendTraceToRemedies(err, cfg)

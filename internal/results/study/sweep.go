@@ -36,6 +36,9 @@ type Sweep struct {
 	DroppedPrices string `json:"dropped_prices,omitempty"`
 	// DroppedLimit is set if the trials lack the user's limit, because a knee failed on the traffic that it left out.
 	DroppedLimit *DroppedLimit `json:"dropped_limit,omitempty"`
+	// SharedContexts lists the values of trace.context with which all setups got the same generated traffic, if that has
+	// shortened the lengths of some. There are several only if the mean lengths vary.
+	SharedContexts []int `json:"shared_contexts,omitempty"`
 	// CostlyFlags is set only by a simulated search for the highest load of one fleet.
 	CostlyFlags *CostlyFlags `json:"costly_flags,omitempty"`
 	// HasStatedLength reports that the user has set a duration, a window or a time limit for a simulated search.

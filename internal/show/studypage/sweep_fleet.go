@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/text/human"
+	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -104,7 +105,22 @@ func changesFleetText(axis string) bool {
 func sharedLoad(s *study.Sweep) string {
 	text := loadOfSweep(s)
 	if text != "" && s.VariesTraffic() {
-		return text + firstRunNote
+		text += firstRunNote
 	}
-	return text
+	return human.Join("; ", text, DescribeSharedContexts(s.SharedContexts...))
+}
+
+// DescribeSharedContexts says that generated requests were shortened so that all setups could get the same ones. It
+// returns "" without a context.
+func DescribeSharedContexts(tokens ...int) string {
+	var counts []string
+	for _, n := range tokens {
+		counts = append(counts, human.Count(float64(n)))
+	}
+
+	if counts == nil {
+		return ""
+	}
+	return "long requests are cut to the shortest context among the setups, " + usererr.Or(counts) +
+		" tokens (trace.context)"
 }
