@@ -40,7 +40,7 @@ var slowScripts = []string{
 	"close-calls", "commands", "common-start", "concurrency-limit", "context_parallel", "costly-flags", "deciding", "default-context", "default-margin", "deployment", "desktop", "does-it-fit", "drafts", "engine-log", "error_places",
 	"eviction-study", "findings", "firm", "fit-experts", "fit-log", "fit-passes", "fit-requests", "fit-target",
 	"fit-terms", "flag_names", "frontier", "gateways", "given", "habits", "hidden-changes", "images", "initial-size", "lasting", "later-traffic",
-	"launch", "like-server", "like-tasks", "loads", "log-text", "logs", "manual-pages", "margin", "max-load", "metrics_speed", "mistakes", "moe",
+	"launch", "like-server", "like-tasks", "loads", "log-text", "logs", "manual-pages", "margin", "margin-evidence", "max-load", "metrics_speed", "mistakes", "moe",
 	"normal", "num-prompts", "objectives", "old_image", "one-schedule", "one-verdict", "one-window", "one-workload", "other_names", "own-files",
 	"oscillation", "own-words", "parallel-searches", "peak", "policy", "policy-keep", "policy-queue", "policy-reject", "pools", "profile", "prompt-tokens",
 	"ranges", "rebuilt", "recipes", "recommend-claims", "refusals", "repeated-log", "replay-against", "run-lengths", "same-work", "screen-length", "screen-rows", "seeds",

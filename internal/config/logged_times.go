@@ -1,7 +1,11 @@
 package config
 
 import (
+	"cmp"
+	"os"
 	"path/filepath"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/files/stored"
 	"github.com/reprise-sim/reprise/internal/base/keys"
@@ -11,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/simulate"
+	"github.com/reprise-sim/reprise/internal/trace"
 )
 
 // sampleLog lets the run compare its latencies with those logged in the trace,
@@ -39,7 +44,7 @@ func (s *Simulation) describeLog(summary *metrics.Summary) {
 
 	s.loggedTimes.IsFitted = simulate.WasFittedTo(s.config.Plan(), s.trace)
 	s.loggedTimes.Describe(summary, false)
-	if s.config.hasChosenFleet() && logMissesMetSLO(summary) {
+	if s.config.hasChosenFleet() && logMissesMetSLO(summary) && !s.config.isNewToSearch(s.trace) {
 		summary.Findings.AddAtMost(metrics.Note, "log_differs",
 			"Your log misses the SLO, but a search has chosen this fleet, so the log's times are probably those of other servers.")
 	}
@@ -61,8 +66,33 @@ func (c *Config) hasChosenFleet() bool {
 	return c.isFromSearch && c.userServers.sourceKind != keys.Server
 }
 
-// HasChosenFleet reports whether the fleet comes from a search, so that other servers have probably written the log.
+// HasChosenFleet reports whether the fleet comes from a search. Other servers have probably written the log that the search
+// read, and nothing says which have written any other log.
 func (b *Base) HasChosenFleet() bool { return b.config.hasChosenFleet() }
+
+// IsNewToSearch reports whether the search of [Base.HasChosenFleet] has read another log than this one. It is false if the
+// folder of that search stores no digest.
+func (b *Base) IsNewToSearch(log trace.Trace) bool { return b.config.isNewToSearch(log) }
+
+func (c *Config) isNewToSearch(log trace.Trace) bool {
+	digest := traceDigestBeside(c.sourceFile.path)
+	return digest != "" && digest != rundir.Digest(log)
+}
+
+// traceDigestBeside returns the digest of the trace that the folder of a file with [isAnswerOfSearch] stores, or "".
+func traceDigestBeside(file string) string {
+	dir, name := filepath.Split(file)
+	digestIn := func(name, field string) string {
+		text, _ := os.ReadFile(filepath.Join(dir, name)) // a folder has only some of these files
+		return gjson.GetBytes(text, field).Str
+	}
+
+	if name == rundir.InfoFile {
+		return digestIn(name, "traces.0.digest")
+	}
+	const field = "target.trace_digest"
+	return cmp.Or(digestIn(study.RecommendationFile, field), digestIn(study.SweepFile, field))
+}
 
 // serversOfLog holds what a configuration file or a run.json names beside its log. It is zero if an argument names the log.
 type serversOfLog struct{ gpu, model string }

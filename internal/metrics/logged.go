@@ -16,8 +16,24 @@ type Logged struct {
 	Attainment *AttainmentPair `json:"attainment,omitempty"`
 	// Objectives has the results by the log's own times, for the objectives that it can check. It is nil without any.
 	Objectives *ObjectiveResults `json:"objectives,omitempty"`
+	// Untimed is nil if every request has the latencies that its SLO limits.
+	Untimed *UntimedRequests `json:"untimed,omitempty"`
 	// Advice says how to correct the prediction. It is "" if the medians agree.
 	Advice string `json:"advice,omitempty"`
+}
+
+// UntimedRequests are those of a log that lack a usable latency which their SLO limits. [Logged].Attainment and
+// [Logged].Objectives judge only the latencies that are known.
+type UntimedRequests struct {
+	Requests int `json:"requests"`
+	// These are the results if each of them is a miss. The attainment is that of the lowest class that has any.
+	WorstAttainment  float64 `json:"worst_attainment"`
+	MayMissObjective bool    `json:"may_miss_objective,omitempty"`
+}
+
+// MayMiss reports whether the requests may make their log miss an SLO that requires an attainment. u may be nil.
+func (u *UntimedRequests) MayMiss(minAttainment float64) bool {
+	return u != nil && (u.MayMissObjective || u.WorstAttainment < minAttainment-AttainmentTolerance)
 }
 
 // MedianPair is a median as it was measured and simulated.

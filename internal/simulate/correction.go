@@ -23,6 +23,9 @@ var fitWarningCodes = []string{
 	"several_services",
 }
 
+// PutsFitInDoubt reports whether a finding of a fit makes every run with its correction say that the fit is in doubt.
+func PutsFitInDoubt(code string) bool { return slices.Contains(fitWarningCodes, code) }
+
 // WasFittedTo reports whether every pool of a plan has a correction that was fitted to the log t on its own kind of server.
 func WasFittedTo(p *Plan, t trace.Trace) bool {
 	for i := range p.Pools {

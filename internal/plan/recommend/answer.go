@@ -199,8 +199,8 @@ func (s *Study) acceptFleet(sel *search.Selection, best *search.Outcome, maxLoad
 		s.announce(best, answer.Best)
 	}
 
-	answer.DroppedMargin = s.defaultMargin.dropped
-	answer.MeasuredSlowdown = s.defaultMargin.slowdownOfAnswer()
+	answer.DroppedMargin = s.defaultMargin.lastDropped()
+	s.defaultMargin.describeEvidence(&answer.Recommendation)
 	answer.bestTrial = best.Trial
 	answer.bestPoint = best.Point
 	answer.lengths = s.lengths()

@@ -24,7 +24,9 @@ import (
 
 // baselineFindingCodes lists the findings of today's run that bear on the comparison with the answer,
 // besides a failure to start.
-var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment_reading", "instant_startup", "trigger_mistake"}
+var baselineFindingCodes = []string{
+	"log_differs", "times_in_doubt", "untimed_requests", "deployment_reading", "instant_startup", "trigger_mistake",
+}
 
 func isShownOfBaseline(f metrics.Finding) bool {
 	return slo.FactsOfFindings(f).NoStart || slices.Contains(baselineFindingCodes, f.Code)

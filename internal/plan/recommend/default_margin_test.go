@@ -19,6 +19,7 @@ import (
 type chatLog struct {
 	rate, seconds  int
 	ttftMs, tpotMs float64 // of every request; 0 leaves the log without that time
+	untimedEvery   int     // every row with such a number says "timeout" in place of its times
 }
 
 func (spec chatLog) write(t *testing.T) string {
@@ -37,12 +38,15 @@ func (spec chatLog) write(t *testing.T) string {
 		}
 		return fmt.Sprintf("%.0f", ms)
 	}
-	for _, arrivalMs := range arrivalsMs {
+	for i, arrivalMs := range arrivalsMs {
 		promptTokens := 400 + r.IntN(201)
 		outputTokens := 100 + r.IntN(41)
 		latencyMs := spec.ttftMs + float64(spec.tpotMs*float64(outputTokens-1))
-		fmt.Fprintf(&text, "%d,%d,%d,%s,%s\n", arrivalMs, promptTokens, outputTokens,
-			cell(spec.ttftMs, spec.ttftMs > 0), cell(latencyMs, spec.tpotMs > 0))
+		times := cell(spec.ttftMs, spec.ttftMs > 0) + "," + cell(latencyMs, spec.tpotMs > 0)
+		if spec.untimedEvery > 0 && (i+1)%spec.untimedEvery == 0 {
+			times = "timeout,timeout"
+		}
+		fmt.Fprintf(&text, "%d,%d,%d,%s\n", arrivalMs, promptTokens, outputTokens, times)
 	}
 
 	path := filepath.Join(t.TempDir(), "log.csv")
@@ -80,31 +84,13 @@ func recommendationJSON(t *testing.T, r study.Recommendation) string {
 	return string(text)
 }
 
-func TestOnlyAPredictedSpeedGetsTheDefaultMargin(t *testing.T) {
-	log := chatLog{rate: 1, seconds: 20}.write(t)
-	for _, c := range []struct {
-		name      string
-		set, vary []string
-		want      float64
-	}{
-		{name: "a named GPU", want: 0.15},
-		{name: "a stated speed", set: []string{"latency.speedup=0.8"}},
-		{name: "the predicted speed, stated", set: []string{"latency.speedup=1"}},
-		{name: "listed speeds", vary: []string{"latency.speedup=1,0.8"}},
-	} {
-		question := onL40S(log, nil, c.set...)
-		question.vary = append(question.vary, c.vary...)
-		s := mustPrepareStudy(t, question)
-
-		expect.NoError(t, s.chooseMargin(t.Context()))
-
-		expect.Equal(t, c.name, s.Margin, c.want)
-	}
-
+func TestServersWithoutAGPUGetNoDefaultMargin(t *testing.T) {
 	withoutGPU := steadyQuestion(t)
 	withoutGPU.change = func(q *Question) { q.WantsDefaultMargin = true }
+
 	_, answer := withoutGPU.mustAnswer(t)
-	expect.Equal(t, "without a GPU", answer.Margin, 0)
+
+	expect.Equal(t, "margin", answer.Margin, 0)
 }
 
 func TestTheDefaultMarginActsAsAStatedOne(t *testing.T) {
@@ -162,6 +148,7 @@ func TestAFleetThatMeetsTheSLOInItsLogNeedsNoMargin(t *testing.T) {
 		{name: "the log meets the SLO", log: healthy, wantGPUs: 2},
 		{name: "another load", log: healthy, set: []string{"arrival.speedup=1.01"}, wantGPUs: 3},
 		{name: "the log misses it", log: chatLog{rate: 14, seconds: 300, ttftMs: 2100, tpotMs: 27}.write(t), wantGPUs: 3},
+		{name: "a fifth has no time", log: chatLog{rate: 14, seconds: 300, ttftMs: 103, tpotMs: 27, untimedEvery: 5}.write(t), wantGPUs: 3},
 		{name: "the log lacks a limited time", log: chatLog{rate: 14, seconds: 300, ttftMs: 100}.write(t), wantGPUs: 3},
 		{name: "today's fleet misses the SLO as predicted", log: healthy, set: []string{"cluster.num_instances=1"}, wantGPUs: 3},
 	} {

@@ -3,10 +3,13 @@ package recommend
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
-	"github.com/reprise-sim/reprise/internal/config"
+	"github.com/reprise-sim/reprise/internal/metrics"
+	"github.com/reprise-sim/reprise/internal/models/predict"
+	"github.com/reprise-sim/reprise/internal/models/regression"
 	"github.com/reprise-sim/reprise/internal/plan/autoscale"
 	"github.com/reprise-sim/reprise/internal/plan/recommend/search"
 	"github.com/reprise-sim/reprise/internal/plan/recommend/space"
@@ -15,36 +18,102 @@ import (
 	"github.com/reprise-sim/reprise/internal/simulate"
 )
 
+// Any measurement may keep or raise the default margin, but only a sound measurement of this very fleet may lower it.
+// docs/recommend.md has the table of cases. [Study.chooseMargin] collects the evidence, and [defaultMargin.steps] decides.
+
+// fitDoubtCodes are the findings of a fit whose factor does not become a margin. They are fewer than those of
+// [simulate.PutsFitInDoubt], because the others do not explain a slow TPOT away.
+var fitDoubtCodes = []string{"description_in_doubt", "times_in_doubt", "thin_evidence"}
+
+// minTPOTRatio is the ratio of the measured to the simulated TPOT above which the default margin may be too small.
+const minTPOTRatio = 1 + study.DefaultMargin
+
 // defaultMargin is the state of a margin that the user has not stated. Unlike a stated one, it gives way to an objection
 // (docs/design/search.md, "With a margin"). It is zero if the question has no such margin.
 type defaultMargin struct {
-	first    float64                 // the margin of the first search
-	slowdown *study.MeasuredSlowdown // nil unless the user has measured slower servers; never modified
+	isPredicted bool                    // the speed of some fleet is neither stated nor measured
+	doubtedFit  *study.DoubtedFit       // nil unless it asks for a larger margin than a sound fit; never modified
+	slowdown    *study.MeasuredSlowdown // nil unless the user has measured slower servers; never modified
 
 	autoscalerMax int             // the most instances under an autoscaler that is to be tuned, or 0
 	provenToday   *search.Outcome // the run of today's fleet, if its log meets the SLO at the load of the question
 
-	objectionToMeasured study.MarginObjection // why the search no longer has the margin of the slowdown
-	dropped             *study.DroppedMargin  // nil unless the search now has no margin at all
+	dropped []study.DroppedMargin // the steps that have met an objection
 }
 
-// slowdownOfAnswer returns the measured slowdown with what has become of its margin, or nil.
-func (m *defaultMargin) slowdownOfAnswer() *study.MeasuredSlowdown {
-	if m.slowdown == nil {
+// steps returns the margins that the evidence asks for, from the largest down to 0. Each gives way to the next.
+func (m *defaultMargin) steps() []float64 {
+	steps := []float64{0}
+	if m.doubtedFit != nil {
+		steps = append(steps, m.doubtedFit.Margin)
+	}
+	for slowdown := m.slowdown.Covered(); slowdown != nil; slowdown = slowdown.Earlier.Covered() {
+		steps = append(steps, *slowdown.Margin)
+	}
+	if m.isPredicted || slices.Max(steps) > study.DefaultMargin {
+		steps = append(steps, study.DefaultMargin)
+	}
+
+	slices.Sort(steps)
+	slices.Reverse(steps)
+	return steps
+}
+
+// current returns the largest step that has met no objection.
+func (m *defaultMargin) current() float64 { return m.steps()[len(m.dropped)] }
+
+// objectionTo returns why a step was dropped, or "".
+func (m *defaultMargin) objectionTo(margin float64) study.MarginObjection {
+	for _, dropped := range m.dropped {
+		if dropped.Margin == margin {
+			return dropped.Reason
+		}
+	}
+	return ""
+}
+
+// describeEvidence gives an answer the evidence on the servers' speed, with what has become of its margins.
+func (m *defaultMargin) describeEvidence(answer *study.Recommendation) {
+	answer.MeasuredSlowdown = m.withObjections(m.slowdown)
+	if m.doubtedFit != nil {
+		answer.DoubtedFit = new(*m.doubtedFit)
+		answer.DoubtedFit.Objection = m.objectionTo(m.doubtedFit.Margin)
+	}
+}
+
+// withObjections returns a copy of a slowdown, which may be nil, with the objections to its margins.
+func (m *defaultMargin) withObjections(slowdown *study.MeasuredSlowdown) *study.MeasuredSlowdown {
+	if slowdown == nil {
 		return nil
 	}
-	slowdown := *m.slowdown
-	slowdown.Objection = m.objectionToMeasured
-	return &slowdown
+
+	described := *slowdown
+	described.Earlier = m.withObjections(slowdown.Earlier)
+	if slowdown.IsCovered() {
+		described.Objection = m.objectionTo(*slowdown.Margin)
+	}
+	return &described
+}
+
+// lastDropped returns the smallest margin if the search now has none at all, and otherwise nil.
+func (m *defaultMargin) lastDropped() *study.DroppedMargin {
+	if m.dropped == nil || m.current() > 0 {
+		return nil
+	}
+	return new(m.dropped[len(m.dropped)-1])
 }
 
 // chooseMargin gives a search at a given load its default margin, if it has one.
 func (s *Study) chooseMargin(ctx context.Context) (err error) {
-	if !s.WantsDefaultMargin || s.Maximize != "" || s.Frontier || !reliesOnPrediction(s.space) {
+	if !s.WantsDefaultMargin || s.Maximize != "" || s.Frontier || statesSpeed(s.space.Scope()) {
 		return nil
 	}
 
-	margin := defaultMargin{first: study.DefaultMargin}
+	margin := marginOfPools(s.space)
+	if margin.current() == 0 {
+		return nil
+	}
+
 	if s.TunesAutoscaler {
 		margin.autoscalerMax, err = autoscale.MaxInstances(s.Base)
 		if err != nil {
@@ -60,9 +129,6 @@ func (s *Study) chooseMargin(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if margin.slowdown != nil && margin.slowdown.IsCovered() {
-		margin.first = *margin.slowdown.Margin
-	}
 
 	s.defaultMargin = margin
 	s.restoreMargin()
@@ -71,39 +137,23 @@ func (s *Study) chooseMargin(ctx context.Context) (err error) {
 
 // restoreMargin takes back the objections to a default margin, for a search of another load or with more GPUs.
 func (s *Study) restoreMargin() {
-	s.Margin = cmp.Or(s.defaultMargin.first, s.Margin)
-	s.defaultMargin.objectionToMeasured = ""
 	s.defaultMargin.dropped = nil
+	s.Margin = cmp.Or(s.defaultMargin.current(), s.Margin)
 }
 
-// mayHaveMeasuredToday reports whether a configuration describes a fleet that may have written its log. One that a search
-// has chosen probably has not, and nor has one with another model.
-func mayHaveMeasuredToday(b *config.Base) bool {
-	if !describesToday(b) || b.HasChosenFleet() {
-		return false
-	}
-
-	today, err := b.AsDeployed()
-	return err == nil && !today.ReplacesModelOfLog()
-}
-
-// reliesOnPrediction reports whether some fleet of a space has a named GPU whose speed the user has neither stated nor
-// measured.
-func reliesOnPrediction(sp *space.Space) bool {
+// statesSpeed reports whether the user has stated or listed the speed of all servers.
+func statesSpeed(scope *space.Scope) bool {
 	const speedupKey = "latency.speedup"
-	scope := sp.Scope()
-	if scope.Base.Fixes(speedupKey) || scope.UserAxes().Sets(scope.Fixed, speedupKey) {
-		return false
-	}
+	return scope.Base.Fixes(speedupKey) || scope.UserAxes().Sets(scope.Fixed, speedupKey)
+}
 
+// marginOfPools returns the margin that the latency models of a space ask for. A pool without a named GPU, or with a
+// stated speed, asks for none.
+func marginOfPools(sp *space.Space) (margin defaultMargin) {
 	// A file of times does not name its engine, but it was measured on only one.
 	enginesByFile := map[string]string{}
 	isPredicted := func(pool *simulate.Pool) bool {
-		hasOwnSpeedup := pool.Latency.Speedup != 0 && pool.Latency.Speedup != 1
-		switch {
-		case pool.GPUName() == "" || hasOwnSpeedup:
-			return false
-		case pool.UsesRoofline():
+		if pool.UsesRoofline() {
 			return !pool.Corrected() || pool.Correction().Assumed
 		}
 
@@ -111,16 +161,108 @@ func reliesOnPrediction(sp *space.Space) bool {
 		enginesByFile[pool.Latency.Path] = pool.Engine.Backend
 		return (isKnown && earlierEngine != pool.Engine.Backend) || pool.CorrectionFindings().Has("fit_assumed")
 	}
-	return slices.ContainsFunc(sp.Shapes(), func(shape *space.Shape) bool {
-		return slices.ContainsFunc(shape.Pools(), isPredicted)
-	})
+
+	var doubted study.DoubtedFit
+	for _, shape := range sp.Shapes() {
+		for _, pool := range shape.Pools() {
+			hasOwnSpeedup := pool.Latency.Speedup != 0 && pool.Latency.Speedup != 1
+			if pool.GPUName() == "" || hasOwnSpeedup {
+				continue
+			}
+
+			margin.isPredicted = margin.isPredicted || isPredicted(pool)
+			if needed := marginOfDoubt(pool.Correction()); needed > doubted.Margin {
+				doubted = study.DoubtedFit{File: pool.Correction().File, Margin: needed}
+			}
+		}
+	}
+
+	if doubted.Margin > margin.current() {
+		margin.doubtedFit = &doubted
+	}
+	return margin
+}
+
+// marginOfDoubt returns the margin that takes a correction in doubt to the uncorrected speed with the default margin. It is
+// 0 for a slower or a sound correction, and for nil. Such a correction stays applied, because it may also hold a gateway's
+// delay or the size of a KV cache.
+func marginOfDoubt(correction *predict.Correction) float64 {
+	isDoubt := func(f regression.Finding) bool { return simulate.PutsFitInDoubt(f.Code) }
+	if correction == nil || !correction.Applies || !slices.ContainsFunc(correction.Card.Findings, isDoubt) {
+		return 0
+	}
+
+	const tolerance = 1e-9 // keeps a whole percentage from being rounded up
+	percent := 100 * ((1+study.DefaultMargin)/correction.Factor - 1)
+	return max(0, math.Ceil(percent-tolerance)/100)
+}
+
+// FittedSpeed is what a fit to measurements has found.
+type FittedSpeed struct {
+	Factor   float64 // on the times of the forward passes
+	Findings metrics.Findings
+}
+
+// SlowdownOf says what measurements that no correction applies do to the margin. measured needs only its source and its
+// TPOT, and fitted is nil if the fit was refused.
+//
+// The result is nil if the default margin covers the measurements. The fitted factor decides that if there is one. It is
+// smaller than the ratio of the TPOTs, because slower passes also form larger batches.
+func SlowdownOf(measured study.MeasuredSlowdown, fitted *FittedSpeed) *study.MeasuredSlowdown {
+	if fitted == nil && measured.TPOTRatio <= minTPOTRatio {
+		return nil
+	}
+	if fitted == nil {
+		measured.Doubt = study.FitRefused
+		return &measured
+	}
+
+	percent := math.Round(100 * (fitted.Factor - 1))
+	margin := percent / 100
+	if margin <= study.DefaultMargin {
+		return nil
+	}
+
+	measured.Margin = &margin
+	if i := slices.IndexFunc(fitDoubtCodes, fitted.Findings.Has); i >= 0 {
+		measured.Doubt = fitDoubtCodes[i]
+	}
+	return &measured
+}
+
+// slowerOf joins the slowdown of an earlier search with that of newer measurements. Either may be nil. The newer ones can
+// only raise the margin, because they may be of the larger fleet that the search has replaced.
+func slowerOf(earlier, newer *study.MeasuredSlowdown) *study.MeasuredSlowdown {
+	if earlier == nil || newer == nil {
+		return cmp.Or(earlier, newer)
+	}
+	if newer.Margin != nil && *newer.Margin <= *earlier.Margin {
+		return earlier
+	}
+
+	joined := *newer
+	joined.Earlier = earlier
+	return &joined
+}
+
+// mayHaveMeasuredToday reports whether a configuration describes a fleet that may have written its log. One with another
+// model has not, and nor has one that a search has chosen for that very log.
+func mayHaveMeasuredToday(scope *space.Scope) bool {
+	base := scope.Base
+	if !describesToday(base) || (base.HasChosenFleet() && !base.IsNewToSearch(scope.Lab.Trace(base))) {
+		return false
+	}
+
+	today, err := base.AsDeployed()
+	return err == nil && !today.ReplacesModelOfLog()
 }
 
 // provenToday returns the run of today's fleet if the latencies in its log meet the SLO at the load of the question, and
-// otherwise nil. The log proves nothing about servers that the user asks to change.
+// otherwise nil. The log proves nothing about servers that the user asks to change, or about the fleet of a search, which
+// may not have been deployed yet.
 func provenToday(ctx context.Context, scope *space.Scope) (*search.Outcome, error) {
 	hasComparableLog := measurement.Comparable(scope.Lab.Trace(scope.Base), scope.Base.Written().Arrival)
-	if !hasComparableLog || !mayHaveMeasuredToday(scope.Base) {
+	if !hasComparableLog || scope.Base.HasChosenFleet() || !mayHaveMeasuredToday(scope) {
 		return nil, nil
 	}
 
@@ -136,8 +278,8 @@ func provenToday(ctx context.Context, scope *space.Scope) (*search.Outcome, erro
 	return today, nil
 }
 
-// logMeetsSLO reports whether the latencies in the log of a trial show that every part of a target is met. They are not
-// counted by window or by task.
+// logMeetsSLO reports whether the latencies in the log of a trial show that every part of a target is met, even if each
+// request without them has missed it. They are not counted by window or by task.
 func logMeetsSLO(trial *study.Trial, target *study.Target) bool {
 	logged := trial.Logged
 	if logged == nil || logged.Attainment == nil || target.WindowMs != nil || target.SLA.BoundsTasks() {
@@ -145,12 +287,12 @@ func logMeetsSLO(trial *study.Trial, target *study.Target) bool {
 	}
 
 	objectives := optional.Or(logged.Objectives, nil)
-	checksAllLimits := !logged.Attainment.Partial && len(objectives) == len(trial.Objectives)
+	checksAllLimits := !logged.Untimed.MayMiss(target.Attain) && len(objectives) == len(trial.Objectives)
 	return checksAllLimits && target.Reaches(logged.Attainment.Measured) && !objectives.Missed()
 }
 
 // hasDefaultMargin reports whether the running search has a margin that it may still drop.
-func (s *Study) hasDefaultMargin() bool { return s.Margin > 0 && s.defaultMargin.first > 0 }
+func (s *Study) hasDefaultMargin() bool { return s.defaultMargin.current() > 0 }
 
 // mayBeDropped reports whether a fleet of the running search must not be announced before the margin has been accepted.
 // Under an autoscaler, neither the instances nor the cost of the answer follow from those of an earlier fleet.
@@ -250,17 +392,12 @@ func (s *Study) cheapestAsPredicted(ctx context.Context, sp *space.Space) (*stud
 	return search.FleetOf(sp.Scope(), cheapest), err
 }
 
-// dropMargin rejects the running search in favour of one with the next smaller margin. A measured margin gives way to the
-// usual one, and that to none.
+// dropMargin rejects the running search in favour of one with the next smaller margin.
 func (s *Study) dropMargin(objection study.MarginObjection, earlierCalls int) *rejection {
 	return &rejection{amend: func(ctx context.Context) error {
-		if s.Margin > study.DefaultMargin {
-			s.defaultMargin.objectionToMeasured = objection
-			s.Margin = study.DefaultMargin
-		} else {
-			s.defaultMargin.dropped = &study.DroppedMargin{Margin: s.Margin, Reason: objection}
-			s.Margin = 0
-		}
+		margin := &s.defaultMargin
+		margin.dropped = append(margin.dropped, study.DroppedMargin{Margin: s.Margin, Reason: objection})
+		s.Margin = margin.current()
 
 		s.BothSpeeds = false
 		return s.startOver(ctx, earlierCalls)

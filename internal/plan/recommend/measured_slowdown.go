@@ -2,7 +2,6 @@ package recommend
 
 import (
 	"context"
-	"math"
 	"path/filepath"
 	"slices"
 
@@ -16,12 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/workload"
 )
 
-// minTPOTRatio is the ratio of the measured to the simulated TPOT above which the default margin may be too small.
-const minTPOTRatio = 1 + study.DefaultMargin
-
-// fitDoubtCodes are the findings of a fit whose factor does not become a margin.
-var fitDoubtCodes = []string{"description_in_doubt", "times_in_doubt", "thin_evidence"}
-
 // speedComparison compares the user's measurements with the prediction for today's fleet on one GPU type.
 type speedComparison struct {
 	gpu       string
@@ -29,20 +22,29 @@ type speedComparison struct {
 	fit       func(context.Context) (*fit.Outcome, error)
 }
 
-// measureSlowdown compares today's fleet with its log or its metrics. It returns nil unless they show servers that are
-// slower than [study.DefaultMargin] allows for. On top of a correction, the slowdown would count twice.
-//
-// A question may name several GPU types without saying which is today's, and a log of a slower type would pass for slow
-// servers. So the type counts that leaves the least slowdown, among those that are fast enough for the measurements.
+// measureSlowdown returns what the user's log or metrics, and the search that has chosen today's fleet, know of servers
+// that are slower than [study.DefaultMargin] allows for, or nil. On top of a correction, a slowdown would count twice.
 func (s *Study) measureSlowdown(ctx context.Context) (*study.MeasuredSlowdown, error) {
 	scope := s.space.Scope()
 	if scope.Base.Written().Latency.Path != "" {
 		return nil, nil
 	}
-	if !mayHaveMeasuredToday(scope.Base) {
-		return earlierSlowdown(scope.Base), nil
+
+	earlier := earlierSlowdown(scope.Base)
+	if !mayHaveMeasuredToday(scope) {
+		return earlier, nil
 	}
 
+	newer, err := s.slowdownOfToday(ctx)
+	return slowerOf(earlier, newer), err
+}
+
+// slowdownOfToday compares today's fleet with its log or its metrics. The result is that of [SlowdownOf].
+//
+// A question may name several GPU types without saying which is today's, and a log of a slower type would pass for slow
+// servers. So the type counts that leaves the least slowdown, among those that are fast enough for the measurements.
+func (s *Study) slowdownOfToday(ctx context.Context) (*study.MeasuredSlowdown, error) {
+	scope := s.space.Scope()
 	compare := compareLog
 	ofMetrics := scope.Lab.ScrapedSpeed() != nil
 	if ofMetrics {
@@ -77,25 +79,22 @@ func (s *Study) measureSlowdown(ctx context.Context) (*study.MeasuredSlowdown, e
 	if len(comparedGPUs) > 1 {
 		slowdown.AssumedGPU = nearest.gpu
 	}
-	fit := s.fitOnce(ctx, nearest)
-	return withFit(slowdown, fit.outcome, fit.err), ctx.Err()
+	return SlowdownOf(slowdown, s.fitOnce(ctx, nearest)), ctx.Err()
 }
 
-// speedFit is the result of [speedComparison].fit.
-type speedFit struct {
-	outcome *fit.Outcome
-	err     error
-}
-
-// fitOnce returns the fit of a comparison. A fit takes all measurements, whatever the limits and the other GPU types of a
-// search are, so it also serves the searches that follow a [rejection].
-func (s *Study) fitOnce(ctx context.Context, comparison *speedComparison) speedFit {
-	fit, isKnown := s.fitsByGPU[comparison.gpu]
-	if !isKnown {
-		fit.outcome, fit.err = comparison.fit(ctx)
-		s.fitsByGPU[comparison.gpu] = fit
+// fitOnce returns the fit of a comparison, or nil if it is refused. A fit takes all measurements, whatever the limits and
+// the other GPU types of a search are, so it also serves the searches that follow a [rejection].
+func (s *Study) fitOnce(ctx context.Context, comparison *speedComparison) *FittedSpeed {
+	fitted, isKnown := s.fitsByGPU[comparison.gpu]
+	if isKnown {
+		return fitted
 	}
-	return fit
+
+	if outcome, err := comparison.fit(ctx); err == nil && outcome.Refusal == nil {
+		fitted = &FittedSpeed{Factor: outcome.Card.Weights[0], Findings: outcome.Findings}
+	}
+	s.fitsByGPU[comparison.gpu] = fitted
+	return fitted
 }
 
 // earlierSlowdown returns the slowdown that was the margin of the search that has chosen a configuration's fleet, or nil.
@@ -108,12 +107,13 @@ func earlierSlowdown(b *config.Base) *study.MeasuredSlowdown {
 
 	var earlier study.Recommendation
 	err := study.Read(filepath.Join(dir, study.RecommendationFile), study.RecommendationSchema, &earlier)
-	slowdown := earlier.MeasuredSlowdown
-	if err != nil || slowdown == nil || slowdown.Margin == nil || !slowdown.IsCovered() { // a sweep has no such file
+	slowdown := earlier.MeasuredSlowdown.Covered()
+	if err != nil || slowdown == nil { // a sweep has no such file
 		return nil
 	}
 
 	slowdown.OfEarlierSearch = true
+	slowdown.Earlier = nil
 	return slowdown
 }
 
@@ -198,25 +198,4 @@ func compareMetrics(ctx context.Context, scope *space.Scope) (*speedComparison, 
 		return nil, ctx.Err()
 	}
 	return &speedComparison{gpu: gpuNameOf(today), tpotRatio: servers.Factor, fit: servers.Fit}, nil
-}
-
-// withFit adds the result of a fit to a slowdown. It returns nil if the default margin covers the fitted factor, which is
-// smaller than the ratio of the TPOTs, because slower passes also form larger batches.
-func withFit(slowdown study.MeasuredSlowdown, outcome *fit.Outcome, fitErr error) *study.MeasuredSlowdown {
-	if fitErr != nil || outcome.Refusal != nil {
-		slowdown.Doubt = study.FitRefused
-		return &slowdown
-	}
-
-	percent := math.Round(100 * (outcome.Card.Weights[0] - 1))
-	margin := percent / 100
-	if margin <= study.DefaultMargin {
-		return nil
-	}
-
-	slowdown.Margin = &margin
-	if i := slices.IndexFunc(fitDoubtCodes, outcome.Findings.Has); i >= 0 {
-		slowdown.Doubt = fitDoubtCodes[i]
-	}
-	return &slowdown
 }

@@ -2,7 +2,6 @@ package recommend
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,24 +18,31 @@ import (
 func TestOnlyAFitWithoutDoubtGivesAMargin(t *testing.T) {
 	for _, c := range []struct {
 		name        string
-		factor      float64
+		factor      float64 // 0 for a refused fit
 		findingCode string
-		refusal     error
 		want        *study.MeasuredSlowdown
 	}{
 		{name: "whole percent", factor: 1.347, want: &study.MeasuredSlowdown{Margin: new(0.35)}},
 		{name: "within the default margin", factor: 1.154},
 		{name: "a harmless finding", factor: 1.3, findingCode: "ttft_unexplained", want: &study.MeasuredSlowdown{Margin: new(0.3)}},
 		{name: "a doubt", factor: 1.6, findingCode: "thin_evidence", want: &study.MeasuredSlowdown{Margin: new(0.6), Doubt: "thin_evidence"}},
-		{name: "a refusal", factor: 4, refusal: errors.New("implausible"), want: &study.MeasuredSlowdown{Doubt: study.FitRefused}},
+		{name: "a refusal", want: &study.MeasuredSlowdown{Doubt: study.FitRefused}},
 	} {
-		outcome := &fit.Outcome{Card: &regression.Card{Weights: []float64{c.factor}}, Refusal: c.refusal}
+		var fitted *FittedSpeed
+		if c.factor > 0 {
+			fitted = &FittedSpeed{Factor: c.factor}
+		}
 		if c.findingCode != "" {
-			outcome.Findings.Add(c.findingCode, "The fit has a finding.")
+			fitted.Findings.Add(c.findingCode, "The fit has a finding.")
+		}
+		if c.want != nil {
+			c.want.TPOTRatio = 1.5
 		}
 
-		expect.Equal(t, c.name, withFit(study.MeasuredSlowdown{}, outcome, nil), c.want)
+		expect.Equal(t, c.name, SlowdownOf(study.MeasuredSlowdown{TPOTRatio: 1.5}, fitted), c.want)
 	}
+
+	expect.Equal(t, "a refused fit of fast servers", SlowdownOf(study.MeasuredSlowdown{TPOTRatio: 0.3}, nil), nil)
 }
 
 // At 2 requests/s, one L40S has a TPOT of about 24 ms, so 32 ms take passes that are about a third slower.
@@ -128,7 +134,7 @@ func TestTheSpeedOfEachGPUIsFittedOnce(t *testing.T) {
 	numFits := 0
 	countFit := func(context.Context) (*fit.Outcome, error) {
 		numFits++
-		return &fit.Outcome{}, nil
+		return &fit.Outcome{Card: &regression.Card{Weights: []float64{1}}}, nil
 	}
 
 	for _, gpu := range []string{"l40s", "l4", "l40s"} {
@@ -136,24 +142,4 @@ func TestTheSpeedOfEachGPUIsFittedOnce(t *testing.T) {
 	}
 
 	expect.Equal(t, "fits", numFits, 2)
-}
-
-func TestTheFleetOfASearchKeepsItsMeasuredMargin(t *testing.T) {
-	log := chatLog{rate: 1, seconds: 20}.write(t)
-	for _, c := range []struct {
-		name     string
-		slowdown *study.MeasuredSlowdown
-		want     float64
-	}{
-		{name: "a measured margin", slowdown: &study.MeasuredSlowdown{Margin: new(0.35)}, want: 0.35},
-		{name: "a fit in doubt", slowdown: &study.MeasuredSlowdown{Margin: new(0.35), Doubt: "thin_evidence"}, want: 0.15},
-		{name: "no measurement", want: 0.15},
-	} {
-		file := writeFleetFile(t, study.ConfigFile, log)
-		earlier := study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, MeasuredSlowdown: c.slowdown}
-		answerFile := filepath.Join(filepath.Dir(file), study.RecommendationFile)
-		expect.NoError(t, os.WriteFile(answerFile, []byte(recommendationJSON(t, earlier)), 0o666))
-
-		expect.Equal(t, c.name, studyOfFleetFile(t, file, log).Margin, c.want)
-	}
 }

@@ -69,8 +69,8 @@ type Study struct {
 	verdict      *study.Recommendation // see [Study.Verdict]
 
 	defaultMargin defaultMargin
-	fitsByGPU     map[string]speedFit // see [Study.fitOnce]
-	droppedLimit  *study.DroppedLimit // see [Study.DroppedLimit]
+	fitsByGPU     map[string]*FittedSpeed // see [Study.fitOnce]
+	droppedLimit  *study.DroppedLimit     // see [Study.DroppedLimit]
 	jobChoice     jobChoice
 
 	// These are for [Study.SoFar].
@@ -81,7 +81,7 @@ type Study struct {
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
 func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) (s *Study, err error) {
-	s = &Study{Question: q, trialBuilder: trialBuilder, fitsByGPU: map[string]speedFit{}}
+	s = &Study{Question: q, trialBuilder: trialBuilder, fitsByGPU: map[string]*FittedSpeed{}}
 	s.Base, err = restrictToFit(q.Base, q.GPUs, slices.Concat(q.Axes, q.Also))
 	if err != nil {
 		return nil, err

@@ -143,7 +143,7 @@ func (s *Study) findNeededFleet(ctx context.Context, answer *Answer) (err error)
 	shortfall.NeededGPUs = new(needed.NumGPUs())
 	shortfall.NeededFleet = fleet
 	shortfall.OnlyOfClosest = study.WithoutSubjectsOf(shortfall.OnlyOfClosest, needed.FindingsUnder(&answer.Target))
-	answer.MeasuredSlowdown = larger.defaultMargin.slowdownOfAnswer()
+	larger.defaultMargin.describeEvidence(&answer.Recommendation)
 	if larger.hasDefaultMargin() {
 		shortfall.NeededMargin = larger.Margin
 	}

@@ -23,6 +23,15 @@ const (
 	TodaySuffices MarginObjection = "today_suffices"
 )
 
+// DoubtedFit is a correction that is in doubt, and so may not lower the default margin.
+type DoubtedFit struct {
+	File string `json:"file"`
+	// Margin takes the corrected speed to the uncorrected one with [DefaultMargin], in whole percent.
+	Margin float64 `json:"margin"`
+	// The answer has that margin unless this is set.
+	Objection MarginObjection `json:"objection,omitempty"`
+}
+
 // MaxMargin is the largest margin that a user can state.
 const MaxMargin = 1.0
 
@@ -32,6 +41,8 @@ type MeasuredSlowdown struct {
 	TPOTRatio float64 `json:"tpot_ratio"` // the measured TPOT of today's fleet, divided by the simulated one
 	// OfEarlierSearch reports that the slowdown is taken from the search that has written the configuration.
 	OfEarlierSearch bool `json:"of_earlier_search,omitempty"`
+	// Earlier is the smaller or sounder slowdown of that search, if this one is of newer measurements.
+	Earlier *MeasuredSlowdown `json:"earlier,omitempty"`
 	// AssumedGPU is the GPU type that was taken for today's, if the question names several.
 	AssumedGPU string `json:"assumed_gpu,omitempty"`
 	// Margin covers the factor of a fit to the measurements, in whole percent. It is nil if the fit was refused.
@@ -54,6 +65,14 @@ const FitRefused = "refused"
 
 // IsCovered reports whether the slowdown has become the margin.
 func (m *MeasuredSlowdown) IsCovered() bool { return m.Doubt == "" && m.Objection == "" }
+
+// Covered returns the slowdown that has become the margin: this one, the earlier one, or nil. m may be nil.
+func (m *MeasuredSlowdown) Covered() *MeasuredSlowdown {
+	if m == nil || (m.IsCovered() && m.Margin != nil) {
+		return m
+	}
+	return m.Earlier.Covered()
+}
 
 // NeedsFleet reports whether the answer lacks a margin that the user could state. m may be nil.
 func (m *MeasuredSlowdown) NeedsFleet() bool {

@@ -25,6 +25,7 @@ type Sample struct {
 	timeSet        timeSet
 	simulatedTimes []Times
 	slo            sloComparison
+	untimed        untimedTally
 
 	report *trace.Report
 	// The simulation has ended numEnded of the sampled requests, whose logged starts span fromMs to toMs.
@@ -59,6 +60,7 @@ func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
 		stride:       uint64(t.Report().Measured/sampleSize + 1),
 		loggedByHash: map[uint64]loggedRequest{},
 		slo:          sloComparison{sla, map[string]*missCounts{}, newObjectiveComparison(sla)},
+		untimed:      newUntimedTally(sla),
 	}
 	s.report = t.Report()
 	s.fromMs = math.Inf(1)
@@ -84,13 +86,21 @@ func (s *Sample) Add(r *metrics.Row) {
 
 	switch logged.skipReason {
 	case "":
-		s.slo.add(logged.times, r)
+		s.judge(logged.times, r)
 	case reasonFailed:
-		s.slo.add(failedTimes, r)
+		s.judge(failedTimes, r)
+	case reasonUntimed, reasonReversed, reasonCancelled:
+		s.untimed.add(unknownTimes(), r)
 	}
 	if r.Status == metrics.Completed && s.timeSet.add(logged.times, logged.skipReason, r.RequestedTokens) {
 		s.simulatedTimes = append(s.simulatedTimes, logged.times.Of(r))
 	}
+}
+
+// judge checks a request with known times against the SLO.
+func (s *Sample) judge(logged Times, simulated *metrics.Row) {
+	s.slo.add(logged, simulated)
+	s.untimed.add(logged, simulated)
 }
 
 // addUnsimulated counts as SLO misses the requests that failed without output, in the part of the log that was
@@ -101,13 +111,13 @@ func (s *Sample) addUnsimulated() {
 		startMs := n.Details.Recorded.StartMs
 		inPart := allEnded || (s.fromMs <= startMs && startMs <= s.toMs)
 		if inPart && uint64(i)%s.stride == 0 {
-			s.slo.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
+			s.judge(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
 		}
 	}
 
 	numUnlisted := (numFailedRequests(s.report) - len(s.report.Failed)) / int(s.stride)
 	for range numUnlisted * s.numEnded / len(s.loggedByHash) {
-		s.slo.add(failedTimes, &metrics.Row{Status: metrics.Open})
+		s.judge(failedTimes, &metrics.Row{Status: metrics.Open})
 	}
 }
 
@@ -142,6 +152,7 @@ func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 
 	s.addUnsimulated()
 	s.slo.addToSummary(summary, wroteLog || !summary.Logged.Differs())
+	s.untimed.addToSummary(summary, int(s.stride))
 }
 
 // fitWouldHelp reports whether a simulated median misses the logged one, and a fit to the log would change it.

@@ -33,12 +33,16 @@ type missCounts struct {
 // failedTimes are the latencies of a failed request, which exceed every limit.
 var failedTimes = Times{math.Inf(1), math.Inf(1), math.Inf(1)}
 
-func (c *sloComparison) countsFor(class string) *missCounts {
-	key := ""
-	if c.sla.OwnTargets() != nil {
-		key = metrics.ClassName(class)
+// classKey returns the key under which the requests of a class are counted. It is "" unless classes have their own SLOs.
+func classKey(sla *metrics.SLA, class string) string {
+	if sla.OwnTargets() == nil {
+		return ""
 	}
+	return metrics.ClassName(class)
+}
 
+func (c *sloComparison) countsFor(class string) *missCounts {
+	key := classKey(c.sla, class)
 	if c.countsByClass[key] == nil {
 		c.countsByClass[key] = &missCounts{}
 	}

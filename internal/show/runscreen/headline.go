@@ -121,7 +121,7 @@ func headline(s *metrics.Summary) (sentence string, rows [][2]string) {
 
 	results := attained + required + lowest.details
 	atPeak := peakClause(s)
-	mayHaveWrittenLog := !s.Findings.Of(metrics.Note).Has("log_differs") // only a fleet that a search has chosen gets that note
+	mayHaveWrittenLog := !s.Findings.Of(metrics.Note).Has("log_differs") // only a search's fleet with its own log gets that note
 	passesAlone := lowest.attainment >= minAttainment-metrics.AttainmentTolerance && !s.Objectives.Missed() && !s.Overloaded()
 	switch {
 	case s.Meets == nil && lowest.attainment < minAttainment && describeUnproven(s) != "":

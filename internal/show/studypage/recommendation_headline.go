@@ -36,7 +36,7 @@ func headlineRemarks(r *study.Recommendation, medium outputMedium) string {
 	if r.Margin > 0 && answersWithAutoscaler(r) {
 		margin = "Both allow for " + slowerServers(r) + "."
 	}
-	return human.Join(" ", margin, describeMeasuredSlowdown(r, medium), describeJobChoice(r), doubtMaxLoad(r), describeFewRequestsOfAnswer(r))
+	return human.Join(" ", margin, marginRemarks(r, medium), describeJobChoice(r), doubtMaxLoad(r), describeFewRequestsOfAnswer(r))
 }
 
 // describeFewRequestsOfAnswer says that the user's length has left the search too few requests, or returns "".

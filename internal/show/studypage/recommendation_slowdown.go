@@ -7,13 +7,39 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// describeMeasuredSlowdown says in sentences what the user's log or metrics have done to the margin, or returns "".
-func describeMeasuredSlowdown(r *study.Recommendation, medium outputMedium) string {
+// MarginRemarks says in sentences what the user's measurements have done to the margin, or returns "". It names no flag.
+func MarginRemarks(r *study.Recommendation) string { return marginRemarks(r, onPage) }
+
+func marginRemarks(r *study.Recommendation, medium outputMedium) string {
+	remarks := describeDoubtedFit(r.DoubtedFit, medium)
 	slowdown := r.MeasuredSlowdown
 	if slowdown == nil {
+		return remarks
+	}
+
+	if earlier := slowdown.Earlier; earlier != nil && slowdown.Covered() == earlier {
+		remarks = human.Join(" ", remarks, describeMeasuredSlowdown(r, earlier, medium))
+	}
+	return human.Join(" ", remarks, describeMeasuredSlowdown(r, slowdown, medium))
+}
+
+// describeDoubtedFit says what a fit in doubt, which may be nil, has done to the margin.
+func describeDoubtedFit(fit *study.DoubtedFit, medium outputMedium) string {
+	if fit == nil {
 		return ""
 	}
 
+	doubt := "The prediction uses " + fit.File + ", whose fit is in doubt."
+	speed := "the uncorrected speed with a margin of " + formatMargin(study.DefaultMargin)
+	if fit.Objection != "" {
+		return doubt + " The fleet is not sized for " + speed + ", because " +
+			describeDroppedMargin(study.DroppedMargin{Margin: fit.Margin, Reason: fit.Objection}) + "."
+	}
+	return doubt + " So the fleet is sized for " + speed + "." + medium.hint(" To trust the fit, use --margin 0.")
+}
+
+// describeMeasuredSlowdown says what the user's log or metrics have done to the margin.
+func describeMeasuredSlowdown(r *study.Recommendation, slowdown *study.MeasuredSlowdown, medium outputMedium) string {
 	today := human.Join(" on ", "today's fleet", slowdown.AssumedGPU)
 	source := "your log"
 	condition := today + " wrote that log and had no other requests"
@@ -38,10 +64,11 @@ func describeMeasuredSlowdown(r *study.Recommendation, medium outputMedium) stri
 		consequence = "this fleet is still enough"
 	}
 	return fmt.Sprintf("The TPOT in %s is %.2f times that predicted for %s. That was not used, because %s. If today's servers really are that slow, %s.",
-		source, slowdown.TPOTRatio, today, whyNotCovered(slowdown), consequence)
+		source, slowdown.TPOTRatio, today, WhyNotCovered(slowdown), consequence)
 }
 
-func whyNotCovered(slowdown *study.MeasuredSlowdown) string {
+// WhyNotCovered says in a clause why a slowdown has not become the margin.
+func WhyNotCovered(slowdown *study.MeasuredSlowdown) string {
 	switch slowdown.Doubt {
 	case "":
 		return describeDroppedMargin(study.DroppedMargin{Margin: *slowdown.Margin, Reason: slowdown.Objection})
