@@ -68,14 +68,19 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		out := updateStream{w: w, sentHTMLByID: map[string]string{}}
-		out.send(s.uploadUpdates(formValues(r.PostForm)))
+		values := s.dropOutdatedFit(r.Context(), formValues(r.PostForm))
+		updates := s.uploadUpdates(values)
+		if changes := values.changesFrom(formValues(r.PostForm)); len(changes) > 0 {
+			updates["upload"] = renderDroppedFit(changes)
+		}
+		out.send(updates)
 
-		form, formErr := s.validateForm(r.Context(), formValues(r.PostForm))
+		form, formErr := s.validateForm(r.Context(), values)
 		if formErr == nil && form.needsRebuilding() {
 			formErr = s.rebuildTraffic(r.Context(), form)
 		}
 		if formErr != nil {
-			out.send(s.formErrorUpdates(formValues(r.PostForm), formErr))
+			out.send(s.formErrorUpdates(values, formErr))
 			return
 		}
 
@@ -91,6 +96,7 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 // setupResult is what is known of one setup so far.
 type setupResult struct {
 	letter       string
+	isOfSearch   bool            // a search has found the setup, which is not yet in the form
 	autoLayout   *study.Instance // the smallest layout that fits, if the form sets none and one GPU is too small
 	points       []study.Point   // in the order of their trials
 	knee         *study.Knee
@@ -290,40 +296,18 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 		}
 	}
 
-	// Compare the benchmarks with the first setup. The fit omits a benchmark that differs because its requests queued.
-	var fittable []upload
-	var loads []measuredLoad
-	for _, file := range form.filesBySlot[benchmarkFile] {
-		explained := s.explainFile(ctx, form, allSetupLetters[0], file)
-		panel = append(panel, explained.panel)
-		if file.kind == benchmarkFile && !explained.hasQueueing && !explained.isOfOtherServer {
-			loads = append(loads, explained.loads...)
-			fittable = append(fittable, file)
-		}
-		if explained.speedDiffers {
-			show(func() domUpdates { form.benchmarkDiffers = true; return resultUpdates(form, setups) })
-		}
-	}
-
-	// Metrics show the speed of the servers that counted the traffic. A benchmark gives the better correction.
-	if saved := form.savedMetrics(); saved != nil {
-		explained := s.explainFile(ctx, form, allSetupLetters[0], saved[0])
-		panel = append(panel, explained.panel)
-		if fittable == nil && explained.loads != nil {
-			fittable = saved
-		}
-	}
-	show(func() domUpdates { return domUpdates{"explained": panel} })
-
-	if fittable != nil {
-		offer := s.offerFit(ctx, form, fittable, loads)
+	// The comparison is shown before the fit, which takes longer.
+	showSpeed := func(speed measuredSpeed) {
 		show(func() domUpdates {
-			form.fitIsOutdated = offer != nil
+			form.speed = speed
 			updates := resultUpdates(form, setups)
-			updates["explained"] = append(panel, offer)
+			updates["explained"] = g.Group{panel, speed.panels, speed.offer.panel}
 			return updates
 		})
 	}
+	speed := s.compareMeasurements(ctx, form, setups[0])
+	showSpeed(speed)
+	showSpeed(s.fitMeasurements(ctx, form, speed))
 
 	simulations.Wait()
 }

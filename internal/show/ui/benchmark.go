@@ -38,6 +38,10 @@ type metricComparison struct {
 	Position                      string
 }
 
+func (l measuredLoad) isSlowerThanRealServers() bool {
+	return l.TPOT != nil && l.TPOT.Measured > l.TPOT.High
+}
+
 // trafficValues returns the field values that give the form the benchmark's traffic. If the benchmark states no load,
 // the form keeps its own, whose kind is loadKind.
 func (l measuredLoad) trafficValues(loadKind string) formValues {
@@ -82,10 +86,20 @@ func (cf *checkedForm) renderLoadTable(load measuredLoad) g.Node {
 type explanation struct {
 	panel        g.Node
 	loads        []measuredLoad
-	speedDiffers bool // the speed of a benchmark is not as expected
+	speedDiffers bool // the speed of a benchmark is not as expected, or that of metrics is slower
 	hasQueueing  bool // the benchmark's requests waited too long for a difference in speed to explain it
 
 	isOfOtherServer bool // the file names another model or engine than the setup has, so it says nothing of its speed
+}
+
+// tpotRatio returns the highest ratio of a measured to a predicted TPOT, or 0 if no load has one.
+func (e *explanation) tpotRatio() (ratio float64) {
+	for _, load := range e.loads {
+		if load.TPOT != nil && load.TPOT.Expected > 0 {
+			ratio = max(ratio, load.TPOT.Measured/load.TPOT.Expected)
+		}
+	}
+	return ratio
 }
 
 // explainFile compares a benchmark's result, an engine's log or its metrics with a setup.
@@ -138,13 +152,14 @@ func (s *Server) explainFile(
 		status = statusPill(styleGood, "As expected")
 	} else if file.kind != benchmarkFile { // the logged server may be as fast as expected, and still have a queue
 		status = statusPill(styleBad, "Needs attention")
+		result.speedDiffers = file.isPrometheus && slices.ContainsFunc(report.Loads, measuredLoad.isSlowerThanRealServers)
 	} else {
 		result.speedDiffers = true
 		result.hasQueueing = slices.ContainsFunc(report.Loads, func(l measuredLoad) bool { return l.Queued })
 	}
 
 	// Without queueing, the text on the server's limits would read as the cause of the difference.
-	if result.speedDiffers && !result.hasQueueing {
+	if file.kind == benchmarkFile && result.speedDiffers && !result.hasQueueing {
 		report.Limits.Text = ""
 	}
 
@@ -202,12 +217,6 @@ func (s *Server) measuredServerButton(form *checkedForm, setupLetter string, mea
 		after.set(tp, "")
 	}
 	return setFieldsButton("Use "+model, after.changesFrom(form.formValues), h.Class("primary"))
-}
-
-// isContradicted reports whether a benchmark contradicts the speed at which a setup is simulated.
-func (cf *checkedForm) isContradicted(setupLetter string) bool {
-	fixedByFit := cf.usesFit(setupLetter) && !cf.fitIsOutdated && !cf.filesBySlot[fittedFile][0].missesTTFT
-	return cf.benchmarkDiffers && setupLetter == allSetupLetters[0] && !fixedByFit
 }
 
 // startupRemedy is a change with which a server would start.

@@ -85,7 +85,7 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 	}
 
 	style, text := styleBad, "Misses the SLO"
-	if r.lacksVerdict() || form.isContradicted(r.letter) {
+	if r.lacksVerdict() || form.isContradicted(r) {
 		style, text = styleUnknown, "No verdict"
 	} else if r.meetsSLO() {
 		style, text = styleGood, "Meets the SLO"
@@ -176,7 +176,7 @@ func tokenPriceText(p *study.Point) string {
 // renderBatch shows how long the setup takes for the batch, and what the batch costs.
 func (r *setupResult) renderBatch(form *checkedForm, trial *study.Point) g.Node {
 	verdict := renderVerdict(styleBad, "Does not "+form.goalText())
-	if r.lacksVerdict() || form.isContradicted(r.letter) {
+	if r.lacksVerdict() || form.isContradicted(r) {
 		verdict = renderVerdict(styleUnknown, "No verdict")
 	} else if r.meetsSLO() {
 		verdict = renderVerdict(styleGood, "Can "+form.goalText())

@@ -168,7 +168,7 @@ func (d *fileDrop) applyUpload(id string, file upload) {
 	case fittedFile:
 		if d.addToSlot(fittedSlot, id, file) && file.fittedModel != "" {
 			d.clearExamplesFor(file)
-			maps.Copy(d.formValues, d.fitScope(file))
+			maps.Copy(d.formValues, d.withoutOptOuts())
 		}
 	case settingsFile:
 		d.applyConfig(file)

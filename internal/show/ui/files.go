@@ -15,6 +15,7 @@ import (
 	"slices"
 
 	timing "github.com/reprise-sim/reprise/internal/models/latency"
+	"github.com/reprise-sim/reprise/internal/plan/recommend"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
@@ -45,10 +46,9 @@ type upload struct {
 	hasRequests            bool              // the engine log counts requests, so it can supply the traffic
 	fittedModel, fittedGPU string            // what a correction was measured with
 	fittedServer           timing.Deployment // the server that a correction was measured on
-	hasConfigWarning       bool              // the fit warned that its server may be described wrongly
-	missesTTFT             bool              // the fit did not reproduce the measured TTFT
-	fittedDigest           string            // identifies the measurements of a fit
-	origin                 *fitOrigin        // nil for a fit that the user has uploaded
+	fittedSpeed            recommend.FittedSpeed
+	fittedDigest           string     // identifies the measurements of a fit
+	origin                 *fitOrigin // nil for a fit that the user has uploaded
 	script                 string
 	settings               study.Object
 	traceNames             []string // the files that a configuration names as its trace

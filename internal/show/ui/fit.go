@@ -17,7 +17,9 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/simulate"
 )
 
 const fittedName = "fitted.json" // the fit's file name in the commands that the page shows
@@ -39,25 +41,24 @@ func (cf *checkedForm) withFit(cmd command, setupLetter string) command {
 	return cmd
 }
 
-// fitScope returns the value of skipFitField for each setup, given a new fit. A fit with a warning about its server's
-// description may reflect a fault of one machine, so setups with another GPU type skip it.
-func (v formValues) fitScope(fitted upload) formValues {
-	scope := formValues{}
+// withoutOptOuts returns the field values with which every setup uses a new fit.
+func (v formValues) withoutOptOuts() formValues {
+	changes := formValues{}
 	for _, setupLetter := range v.setupLetters() {
-		scope.set(skipFitField.forSetup(setupLetter), "")
-		gpu, measuredGPU := gpuNamed(v.get(gpuField.forSetup(setupLetter))), gpuNamed(fitted.fittedGPU)
-		isOtherGPU := gpu != "" && measuredGPU != "" && gpu != measuredGPU
-		if fitted.hasConfigWarning && isOtherGPU {
-			scope.set(skipFitField.forSetup(setupLetter), "on")
-		}
+		changes.set(skipFitField.forSetup(setupLetter), "")
 	}
-	return scope
+	return changes
+}
+
+func (u upload) isFitInDoubt() bool {
+	return slices.ContainsFunc(u.fittedSpeed.Findings, func(f metrics.Finding) bool { return simulate.PutsFitInDoubt(f.Code) })
 }
 
 // fitOrigin says from what the page has made a fit. The fit leaves the form with these inputs.
 type fitOrigin struct {
 	command       command
 	isOfMetrics   bool
+	serverKey     string     // see [checkedForm.measuredServerKey]
 	inputIDs      []string   // see [Server.measurementIDs]
 	labels        string     // the value of matchField
 	filledTraffic formValues // the fields that were filled from the benchmark
@@ -76,14 +77,65 @@ func (s *Server) isOriginOf(form formValues, origin *fitOrigin) bool {
 	return slices.Equal(s.measurementIDs(form, origin.isOfMetrics), origin.inputIDs)
 }
 
-// offerFit fits the first setup to benchmarks or metrics, and returns a panel whose button applies the correction. It
-// returns nil if the form's correction comes from these measurements already.
-func (s *Server) offerFit(ctx context.Context, form *checkedForm, measurements []upload, loads []measuredLoad) g.Node {
-	setupLetter := allSetupLetters[0]
+// measuredServerCommand returns the start of the command that fits the first setup.
+func (cf *checkedForm) measuredServerCommand(isOfMetrics bool) command {
 	fields := withoutFields(setupFields, priceField)
-	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
-	if measurements[0].isPrometheus {
+	if isOfMetrics {
 		fields = metricsServerFields()
+	}
+	return cf.serverCommand("fit", allSetupLetters[0], fields...)
+}
+
+// measuredServerKey identifies what the user has said of the measured server. What follows from a fit is no part of it.
+func (cf *checkedForm) measuredServerKey(isOfMetrics bool) string {
+	bare := *cf
+	bare.engineBySetup = nil
+	bare.filesBySlot = maps.Clone(cf.filesBySlot)
+	delete(bare.filesBySlot, fittedFile)
+	return bare.measuredServerCommand(isOfMetrics).cacheKey()
+}
+
+// dropOutdatedFit returns a form without the page's own fit, if that is in doubt and the first setup has changed since.
+// Such a change corrects the description of the measured server. After a sound fit, it asks about another server.
+func (s *Server) dropOutdatedFit(ctx context.Context, before formValues) formValues {
+	fit, _ := s.uploads.get(before.get(fittedSlot.formField))
+	if fit.origin == nil || !fit.isFitInDoubt() {
+		return before
+	}
+
+	after := maps.Clone(before)
+	after.set(fittedSlot.formField, "")
+	s.dropDerivedValues(before, after)
+
+	form, formErr := s.validateForm(ctx, after)
+	if formErr != nil { // only the fit may name the GPU or the model
+		form, formErr = s.validateForm(ctx, before)
+	}
+	if formErr != nil || form.measuredServerKey(fit.origin.isOfMetrics) == fit.origin.serverKey {
+		return before
+	}
+	return after
+}
+
+// renderDroppedFit says that a fit has left the form, and has the browser's script make those changes to its fields.
+func renderDroppedFit(changes url.Values) g.Node {
+	return h.Span(h.Data("dropped", changes.Encode()),
+		g.Text(fittedName+" is no longer used, because that fit was in doubt and setup A has changed."))
+}
+
+// fitOffer is a fit of the first setup to the form's measurements.
+type fitOffer struct {
+	file upload // zero if the fit was refused
+	// panel has the button that applies the correction, or the reason for the refusal. It is nil if the form has that fit.
+	panel g.Node
+}
+
+// offerFit fits the first setup to benchmarks or metrics, unless the page has done so already.
+func (s *Server) offerFit(ctx context.Context, form *checkedForm, measurements []upload, loads []measuredLoad) fitOffer {
+	setupLetter := allSetupLetters[0]
+	isOfMetrics := measurements[0].isPrometheus
+	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
+	if isOfMetrics {
 		text = "If these metrics come from setup A, Reprise can fit its speed to them."
 	}
 
@@ -91,38 +143,40 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, measurements [
 	oldFit, hasOldFit := s.uploads.get(form.get(fittedSlot.formField))
 	if old := oldFit.origin; old != nil && s.isOriginOf(form.formValues, old) &&
 		(!old.isOfMetrics || old.labels == form.get(matchField)) {
-		return nil
+		return fitOffer{file: oldFit}
 	}
 
-	cmd := form.withMeasuredServer(form.serverCommand("fit", setupLetter, fields...), setupLetter)
+	cmd := form.withMeasuredServer(form.measuredServerCommand(isOfMetrics), setupLetter)
 	cmd = form.withMeasurements(cmd, measurements...)
 	origin := &fitOrigin{
 		command:       cmd.withArgs("--out=" + fittedName),
-		isOfMetrics:   measurements[0].isPrometheus,
-		inputIDs:      s.measurementIDs(form.formValues, measurements[0].isPrometheus),
+		isOfMetrics:   isOfMetrics,
+		serverKey:     form.measuredServerKey(isOfMetrics),
+		inputIDs:      s.measurementIDs(form.formValues, isOfMetrics),
 		labels:        form.get(matchField),
 		filledTraffic: formValues{},
 	}
 	filledLabels := form.completeTraffic(origin.filledTraffic, loads)
 
 	// The id derives from the origin, so that the same fit is found among the uploads and does not run again.
-	id := fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, cmd.cacheKey(), origin.inputIDs, origin.filledTraffic)))
+	identity := fmt.Append(nil, cmd.cacheKey(), origin.serverKey, origin.inputIDs, origin.filledTraffic)
+	id := fmt.Sprintf("%.16x", sha256.Sum256(identity))
 	file, isCached := s.uploads.get(id)
 	if !isCached {
 		var err error
 		file, err = s.runFit(ctx, cmd)
 		if err != nil {
 			why := form.renderCommandError(setupLetter, asCommandError(err))
-			return banner("The speed of setup A cannot be fitted to your measurement", why, nil, origin.command)
+			return fitOffer{panel: banner("The speed of setup A cannot be fitted to your measurement", why, nil, origin.command)}
 		}
 		file.origin = origin
 		s.uploads.put(id, file, minUploadBytes)
 	}
 	if hasOldFit && oldFit.fittedDigest == file.fittedDigest {
-		return nil
+		return fitOffer{file: file}
 	}
 
-	changes := form.fitScope(file)
+	changes := form.withoutOptOuts()
 	changes.set(fittedSlot.formField, id)
 	maps.Copy(changes, origin.filledTraffic)
 	if hasOldFit {
@@ -132,12 +186,12 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, measurements [
 		text += " Your traffic has the benchmark’s mean lengths, so this also takes " +
 			page.ListOf(filledLabels) + " from the benchmark."
 	}
-	return banner(
+	return fitOffer{file: file, panel: banner(
 		"The predictions below do not use your measurement yet",
 		paragraph(text),
 		setFieldsButton("Use the measured speed", url.Values(changes), h.Class("primary")),
 		origin.command,
-	)
+	)}
 }
 
 // completeTraffic adds to changes a benchmark's values for the traffic fields that the user has left empty, and returns

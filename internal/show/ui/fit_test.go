@@ -47,9 +47,9 @@ func TestAContradictingBenchmarkWithholdsTheVerdictUntilItIsFitted(t *testing.T)
 
 		fitButton := buttonSettings(got["explained"])[0]
 		got = s.postForm("/answer", append(form, pairsOf(fitButton)...)...)
-		wantIn(t, visibleText(got["headline"]), "can serve", "with fitted.json")
+		wantIn(t, visibleText(got["headline"]), "can serve", "with fitted.json, a fit that is in doubt")
 		wantIn(t, visibleText(got["commands"]), "reprise fit ", "file0 --out fitted.json")
-		expect.Same(t, "fitted setups", strings.Count(got["commands"], "--fitted"), 1)
+		expect.Same(t, "fitted setups", strings.Count(got["commands"], "--fitted"), 2)
 	}
 }
 
@@ -63,16 +63,18 @@ func TestAFitThatMissesTheTTFTLeavesTheContradiction(t *testing.T) {
 	wantIn(t, visibleText(got["result-a"]), "No verdict")
 }
 
-func TestOnlyADoubtedFitStaysWithItsGPU(t *testing.T) {
-	for file, carried := range map[string]bool{correctionJSON: true, doubtedFit: false} {
+func TestAFitAppliesToEverySetupThatDoesNotOptOut(t *testing.T) {
+	for _, file := range []string{correctionJSON, doubtedFit} {
 		s := startServer(t, fakeRunner("{}"))
+		form := s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm&c.gpu=h100-sxm", file)
 
-		got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm", file)...)
+		got := s.postForm("/answer", append(form, "c.unfitted", "on")...)
 
-		commandOfA, commandOfB, _ := strings.Cut(visibleText(got["commands"]), "Copy")
-		wantIn(t, commandOfA, "--fitted")
-		expect.Same(t, commandOfB, strings.Contains(commandOfB, "--fitted"), carried)
-		expect.Same(t, commandOfB, strings.Contains(commandOfB, "--model qwen3-32b"), !carried)
+		commands := strings.Split(visibleText(got["commands"]), "Copy")
+		for i, usesFit := range []bool{true, true, false} {
+			expect.Equal(t, commands[i], strings.Contains(commands[i], "--fitted"), usesFit)
+		}
+		wantIn(t, commands[2], "--model qwen3-32b")
 	}
 }
 

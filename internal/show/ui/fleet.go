@@ -13,6 +13,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -55,11 +56,13 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 		return
 	}
 
+	form.speed = s.fitMeasurements(ctx, form, s.compareMeasurements(ctx, form, cards[0]))
+
 	// The searches run one after another, so that a search can be skipped if it cannot beat the best fleet so far.
 	outcome := searchOutcome{checkedForm: form, cards: cards}
 	for _, search := range form.planSearches(cards) {
 		bestSize, bestCost := "", math.Inf(1)
-		if setup := outcome.best(); setup != nil {
+		if setup := outcome.best(); setup != nil && !outcome.lacksMargin(setup) {
 			bestSize = setup.sizeText()
 			bestCost = cmp.Or(setup.cost())
 		}
@@ -78,6 +81,12 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 		}
 	}
 
+	if winner := outcome.winnerOf(outcome.best()); winner != nil {
+		progress := searchProgress{setupLetter: winner.search.setupLetter, priorBestCost: math.Inf(1)}
+		outcome.slowerSearch = s.searchForSlowServers(ctx, winner.search, func(e study.Event) {
+			send(domUpdates{"trials": progress.applyEvent(e)})
+		})
+	}
 	send(domUpdates{"fleet": s.renderCheapest(&outcome)})
 }
 
@@ -124,23 +133,50 @@ type searchOutcome struct {
 	cards         []*setupResult
 	searches      []*fleetSearch
 	winners       []*searchWinner
-	skippedSetups []string // upper-case letters of the setups with a search that could not win
+	skippedSetups []string     // upper-case letters of the setups with a search that could not win
+	slowerSearch  *fleetSearch // see [Server.searchForSlowServers]
 }
 
-// best returns the cheapest winner or card that meets the SLO, or nil. Only winners have been tested with a margin.
+// best returns the cheapest winner or card that meets the SLO, or nil. Only winners have been tested with a margin. One that
+// lacks its margin counts only if no other fleet does.
 func (o *searchOutcome) best() *setupResult {
-	var setups []*setupResult
+	var winners []*setupResult
 	for _, w := range o.winners {
-		setups = append(setups, w.setupResult)
-	}
-	if !o.hasMargin() {
-		setups = append(setups, o.cards...)
+		winners = append(winners, w.setupResult)
 	}
 
-	if setup, _ := bestSetup(setups); setup != nil && setup.meetsSLO() {
-		return setup
+	holdsAsSized := func(setup *setupResult) bool { return !o.lacksMargin(setup) }
+	sized := slices.Concat(lists.Filter(winners, holdsAsSized), lists.Filter(o.cards, o.needsNoMargin))
+	for _, setups := range [][]*setupResult{sized, winners} {
+		if setup, _ := o.bestSetup(setups); setup != nil && o.passes(setup) {
+			return setup
+		}
 	}
 	return nil
+}
+
+// winnerOf returns the winner whose result is setup, or nil.
+func (o *searchOutcome) winnerOf(setup *setupResult) *searchWinner {
+	if i := slices.IndexFunc(o.winners, func(w *searchWinner) bool { return w.setupResult == setup }); i >= 0 {
+		return o.winners[i]
+	}
+	return nil
+}
+
+// lacksMargin reports whether a setup is the winner of a search with [fleetSearch.gaveUpMargin].
+func (o *searchOutcome) lacksMargin(setup *setupResult) bool {
+	winner := o.winnerOf(setup)
+	return winner != nil && winner.search.gaveUpMargin()
+}
+
+// needsNoMargin reports whether a card can be the answer as it was simulated.
+func (o *searchOutcome) needsNoMargin(card *setupResult) bool {
+	if entered := o.get(marginField); entered != "" {
+		return toNumber(entered) == 0 && o.slowdownFor(card) == nil
+	}
+	return slices.ContainsFunc(o.searches, func(search *fleetSearch) bool {
+		return search.setupLetter == card.letter && search.needsNoMargin()
+	})
 }
 
 // scopeText says what the searches take from the form.
@@ -221,6 +257,9 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 		}
 		reports = append(reports, g.If(search.err == nil, reportLink(search.reportID, text)))
 	}
+	if outcome.slowerSearch != nil {
+		commands = append(commands, outcome.slowerSearch.command())
+	}
 	if outcome.filledOtherGPUs() == nil {
 		reports = append(reports, button("Add other GPU types", h.Data("lead", otherGPUs[0].gpu.name)))
 	}
@@ -247,7 +286,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	})
 	if sameCardIndex >= 0 {
 		content = g.Group{paragraph("That is setup " + strings.ToUpper(outcome.cards[sameCardIndex].letter) + ".")}
-	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil && bestCard.meetsSLO() &&
+	} else if bestCard, _ := outcome.bestSetup(outcome.cards); bestCard != nil && outcome.passes(bestCard) &&
 		cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
 		content = g.Group{
 			paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings."),
@@ -255,13 +294,14 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	}
 
 	title := "The cheapest fleet found has " + best.sizeText()
-	if i := slices.IndexFunc(outcome.winners, func(w *searchWinner) bool { return w.setupResult == best }); i >= 0 {
-		w := outcome.winners[i]
-
-		// The page ranks a batch by the cost of the whole job, so that cost stays in the title.
-		if headline := studypage.RecommendationHeadline(&w.search.recommendation); outcome.isBatch() {
+	if w := outcome.winnerOf(best); w != nil {
+		content = append(g.Group{paragraph(outcome.measurementText(w.search))}, content...)
+		switch headline := studypage.RecommendationHeadline(&w.search.recommendation); {
+		case w.search.mayBeTooSmall():
+			title += ", but it is not sized for the speed that you measured"
+		case outcome.isBatch(): // the page ranks a batch by the cost of the whole job, so that cost stays in the title
 			content = append(content, paragraph(headline+"."))
-		} else {
+		default:
 			title = headline
 		}
 		content = append(content,
@@ -307,6 +347,7 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 			}
 			nodes = append(nodes,
 				paragraph(outcome),
+				paragraph(o.measurementText(search)),
 				why,
 				o.renderCautions(search.setupLetter, rec.Findings),
 			)
@@ -334,7 +375,11 @@ func (w *searchWinner) description() string {
 	rec := &w.search.recommendation
 	detail := "The cheapest fleet found is " + rec.Best.System + "."
 	if w.knee != nil && w.knee.Meets != nil {
-		detail += " It can take " + w.form.loadText(*w.knee.Meets) + "."
+		detail += " It can take " + w.form.loadText(*w.knee.Meets)
+		if w.search.slowdown != nil {
+			detail += " at the predicted speed"
+		}
+		detail += "."
 	}
 
 	if rec.Margin > 0 {

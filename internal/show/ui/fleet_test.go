@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // fakeSearchRunner is a program whose searches print answer. A sweep prints the entry of cards for the last of its
@@ -78,22 +79,30 @@ func TestOnlyTheSearchHasAMargin(t *testing.T) {
 	}
 }
 
-func TestAMarginOfZeroIsStated(t *testing.T) {
-	for _, value := range []string{"0", ""} {
+func TestOnlyAnEnteredMarginIsStated(t *testing.T) {
+	for entered, want := range map[string]string{"0": "0%", "20": "20%", "": ""} {
 		s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(6, true)}))
 
-		s.postForm("/fleet", "margin", value)
+		s.postForm("/fleet", "margin", entered)
 
-		var searchArgs []string
-		for _, c := range s.takeCommands() {
-			if c.args[0] == "recommend" {
-				searchArgs = c.args
-			}
-		}
-		if !slices.Contains(searchArgs, "--margin=0%") {
-			t.Errorf("with %q in the field, the search ran %q", value, searchArgs)
-		}
+		expect.Equal(t, "with "+entered+" in the field", s.searchedMargins(), []string{want})
 	}
+}
+
+// Setup A has an L4 for $1 an hour, on which no fleet holds with the default margin.
+func TestAFleetWithoutItsMarginDoesNotBeatOneThatHasIt(t *testing.T) {
+	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+		answer := `{"dropped_margin":{"margin":0.15,"reason":"no_fleet"},` + threeReplicas[1:]
+		if slices.Contains(args, "--gpu=h100-sxm") {
+			answer = `{"margin":0.15,` + strings.NewReplacer("Three", "Five", `num_instances":3`, `num_instances":5`).Replace(threeReplicas[1:])
+		}
+		cards := map[string]string{"--instances=3": sweepJSON(3, true), "--instances=5": sweepJSON(5, true)}
+		return fakeSearchRunner(answer, cards)(ctx, args, stdin, stdout, stderr)
+	})
+
+	got := s.postForm("/fleet", "a.gpu", "l4", "a.price", "1", "b.gpu", "h100-sxm", "b.weights", "fp8", "b.price", "9")
+
+	wantIn(t, visibleText(got["fleet"]), "The cheapest fleet found is Five")
 }
 
 func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {

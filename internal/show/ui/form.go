@@ -320,6 +320,9 @@ func (r formRenderer) control(field formField, setupLetter string) g.Node {
 	if field.flagSuffix == "%" {
 		placeholder = "0"
 	}
+	if field.name == marginField.name {
+		placeholder = "default"
+	}
 
 	input := h.Input(
 		attrs,

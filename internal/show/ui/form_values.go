@@ -131,8 +131,7 @@ type checkedForm struct {
 	engineBySetup  map[string]string // decides which key the token budget sets
 	rebuiltTraffic *rebuiltTraffic   // nil unless the traffic comes from servers' counters
 
-	benchmarkDiffers bool // a benchmark lies outside the range expected of the first setup
-	fitIsOutdated    bool // the correction does not come from the form's measurements
+	speed measuredSpeed // zero until the measurements have been compared
 }
 
 // validateForm requires models and GPUs to be names from the catalogue, because their flags also accept paths.

@@ -49,12 +49,17 @@ func simulatedSetups(setups []*setupResult) []*setupResult {
 	return slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !setup.wasSimulated() })
 }
 
+// passes reports whether a setup meets the SLO at a speed that no measurement contradicts.
+func (cf *checkedForm) passes(setup *setupResult) bool {
+	return setup.wasSimulated() && setup.meetsSLO() && !cf.isContradicted(setup)
+}
+
 // bestSetup returns the setup for the headline: the cheapest that meets the SLO, or else the first that was simulated,
 // or nil. If a setup that meets the SLO lacks a price, setups are compared by GPUs (GPU-hours for a batch),
 // and byPrice is false.
-func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
+func (cf *checkedForm) bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	setups = simulatedSetups(setups)
-	meeting := slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !setup.meetsSLO() })
+	meeting := slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !cf.passes(setup) })
 	if len(meeting) == 0 {
 		return append(setups, nil)[0], false
 	}
@@ -83,18 +88,13 @@ func (r *setupResult) comparedCost(byPrice bool) float64 {
 
 // renderHeadline shows the answer in one sentence, followed by its basis or by advice.
 func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
-	setup, byPrice := bestSetup(setups)
+	setup, byPrice := form.bestSetup(setups)
 	if setup == nil {
 		return renderFailureHeadline(form, setups)
 	}
 
-	if form.isContradicted(setups[0].letter) {
-		if form.usesFit(setups[0].letter) && !form.fitIsOutdated {
-			return headlineText("The fit does not reproduce your benchmark",
-				"Speed alone does not explain its TTFT. Setup A says which settings to check.")
-		}
-		return headlineText("Your benchmark contradicts the prediction for setup A",
-			"The panel below says how. Give setup A the settings of the server that you measured, or remove the benchmark.")
+	if form.isContradicted(setups[0]) {
+		return renderContradiction(form)
 	}
 
 	trial := setup.trialAtUserLoad()
@@ -107,12 +107,11 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	model := human.Join(" in ",
 		form.modelDisplayName(setup.letter, setup.deployments[0].Model),
 		form.get(weightsField.forSetup(setup.letter)))
-	basis := "Simulated for " + model + ", not measured."
-	if fitted := form.filesBySlot[fittedFile]; form.usesFit(setup.letter) && !setup.findings.Has("fit_not_applied") {
-		basis = "Simulated for " + model + " with " + fitted[0].name + ", the speed that you measured."
-	}
+	basis := "Simulated for " + model + form.speedBasis(setup) + "."
 
 	switch {
+	case setup.meetsSLO() && form.isContradicted(setup):
+		return headlineText(fleet+" has no verdict at "+load, "Its predicted speed differs from "+form.speed.contradictedBy+".")
 	case setup.meetsSLO():
 	case setup.lacksVerdict():
 		return headlineText(fleet+" has no verdict at "+load, "Its cautions say why.")
@@ -127,10 +126,36 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
 	if len(setups) > 1 {
-		basis += " Of the setups that " + form.goalText() + ", " + describeCheapest(setups, setup, byPrice) + "."
+		basis += " Of the setups that " + form.goalText() + ", " + describeCheapest(form, setups, setup, byPrice) + "."
 		basis = human.Join(" ", basis, doubtCheapest(form, setups, setup, byPrice))
 	}
 	return headlineText(title, human.Join(" ", setup.headline, setup.capacityCostText(form), basis))
+}
+
+// renderContradiction returns the headline for a first setup that a measurement contradicts.
+func renderContradiction(form *checkedForm) g.Node {
+	const remedy = "The panel below says how. Give setup A the settings of the server that you measured"
+	switch {
+	case form.hasCurrentFit(allSetupLetters[0]):
+		return headlineText("The fit does not reproduce "+form.speed.contradictedBy,
+			"Speed alone does not explain the measured TTFT. Setup A says which settings to check.")
+	case form.speed.contradictedBy == yourMetrics:
+		return headlineText("Your metrics contradict the prediction for setup A", remedy+", or use the measured speed.")
+	}
+	return headlineText("Your benchmark contradicts the prediction for setup A", remedy+", or remove the benchmark.")
+}
+
+// speedBasis continues a sentence with the origin of a setup's speed.
+func (cf *checkedForm) speedBasis(setup *setupResult) string {
+	if !cf.usesFit(setup.letter) || setup.findings.Has("fit_not_applied") {
+		return ", not measured"
+	}
+
+	fit := cf.filesBySlot[fittedFile][0]
+	if fit.isFitInDoubt() {
+		return " with " + fit.name + ", a fit that is in doubt"
+	}
+	return " with " + fit.name + ", the speed that you measured"
 }
 
 // costText formats [setupResult.comparedCost]. Costs that read the same on the cards count as equal.
@@ -142,10 +167,10 @@ func (r *setupResult) costText(byPrice bool) string {
 }
 
 // describeCheapest names the best setup, and with it the others that meet the SLO at the same cost.
-func describeCheapest(setups []*setupResult, best *setupResult, byPrice bool) string {
+func describeCheapest(form *checkedForm, setups []*setupResult, best *setupResult, byPrice bool) string {
 	var letters []string
 	for _, setup := range simulatedSetups(setups) {
-		if setup.meetsSLO() && setup.costText(byPrice) == best.costText(byPrice) {
+		if form.passes(setup) && setup.costText(byPrice) == best.costText(byPrice) {
 			letters = append(letters, strings.ToUpper(setup.letter))
 		}
 	}
@@ -168,7 +193,7 @@ func doubtCheapest(form *checkedForm, setups []*setupResult, best *setupResult, 
 	var letters []string
 	for _, rival := range simulatedSetups(setups) {
 		isPredicted := best.trialAtUserLoad().Job != nil || best.isAutoscaled() || rival.isAutoscaled()
-		if !isPredicted || !rival.meetsSLO() || rival.costText(byPrice) == best.costText(byPrice) {
+		if !isPredicted || !form.passes(rival) || rival.costText(byPrice) == best.costText(byPrice) {
 			continue
 		}
 

@@ -2,7 +2,9 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/text/human"
@@ -10,22 +12,114 @@ import (
 	"github.com/reprise-sim/reprise/internal/show/studypage"
 )
 
-// marginField applies only to the search for a fleet. The setups run at the predicted speed.
+// marginField applies only to the search for a fleet. If it is empty, the search has its default margin. The setups run at
+// the predicted speed.
 var marginField = formField{
 	name:        "margin",
 	label:       "Margin for slower servers",
 	unit:        "%",
-	example:     "15",
 	keylessFlag: "margin",
 	flagSuffix:  "%",
-	help:        "The fleet meets the SLO even if its servers are this much slower than predicted. In published benchmarks, about half of the servers are slower than predicted",
+	help:        "The fleet meets the SLO even if its servers are this much slower than predicted. The default is 15 %, unless you have measured their speed",
 }
 
-func (v formValues) hasMargin() bool { return toNumber(v.get(marginField)) > 0 }
+func formatPercent(fraction float64) string { return fmt.Sprintf("%.6g", 100*fraction) }
+
+// statedMargin returns the value of the search's --margin in percent, or "" to leave the search its default.
+func (s *fleetSearch) statedMargin() string {
+	if entered := s.form.get(marginField); entered != "" || s.slowdown == nil {
+		return entered
+	}
+	if s.slowdown.IsCovered() && *s.slowdown.Margin <= study.MaxMargin {
+		return formatPercent(*s.slowdown.Margin)
+	}
+	return ""
+}
+
+// ignoresSlowdown reports whether the form's measurements show slower servers than the search has allowed for.
+func (s *fleetSearch) ignoresSlowdown() bool {
+	return s.slowdown != nil && (s.slowdown.Margin == nil || *s.slowdown.Margin > s.recommendation.Margin)
+}
+
+// mayBeTooSmall is [fleetSearch.ignoresSlowdown] for the search's own log too.
+func (s *fleetSearch) mayBeTooSmall() bool {
+	ofLog := s.recommendation.MeasuredSlowdown
+	return s.ignoresSlowdown() || (ofLog != nil && !ofLog.IsCovered())
+}
+
+// needsNoMargin reports whether a search that has run takes the speed of its setup as it is.
+func (s *fleetSearch) needsNoMargin() bool {
+	rec := &s.recommendation
+	return s.hasWinner() && rec.Margin == 0 && rec.DroppedMargin == nil && !s.mayBeTooSmall()
+}
+
+// gaveUpMargin reports whether the search has found its fleet only after none held with the default margin.
+func (s *fleetSearch) gaveUpMargin() bool {
+	dropped := s.recommendation.DroppedMargin
+	return dropped != nil && dropped.Reason == study.NoFleetHolds
+}
+
+// searchForSlowServers repeats a search with the margin of a slowdown that it has ignored. It returns nil if there is none
+// that a command could state.
+func (s *Server) searchForSlowServers(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) *fleetSearch {
+	if !search.ignoresSlowdown() || search.slowdown.Margin == nil || *search.slowdown.Margin > study.MaxMargin {
+		return nil
+	}
+
+	slower := *search
+	slower.recommendation = study.Recommendation{}
+	slower.form = search.form.withoutSearchPools(search.setupLetter) // a copy
+	slower.form.set(marginField, formatPercent(*search.slowdown.Margin))
+	s.runSearch(ctx, &slower, onEvent)
+	return &slower
+}
+
+// measurementText says what the user's measurements have done to the margin of a search that has run, or returns "".
+func (o *searchOutcome) measurementText(search *fleetSearch) string {
+	text := studypage.MarginRemarks(&search.recommendation)
+	slowdown, source := search.slowdown, o.speed.source
+	switch {
+	case search.ignoresSlowdown():
+		return human.Join(" ", text, o.ignoredSlowdownText(search))
+	case slowdown != nil && o.get(marginField) == "":
+		return fmt.Sprintf("The margin comes from %s: your servers are %s\u00a0%% slower than predicted if setup A describes them.",
+			source, formatPercent(*slowdown.Margin))
+	}
+	return text
+}
+
+// ignoredSlowdownText names a slowdown that a search has not allowed for, and the fleet that such servers need.
+func (o *searchOutcome) ignoredSlowdownText(search *fleetSearch) string {
+	slowdown := search.slowdown
+	fact := fmt.Sprintf("The TPOT in %s is %.2f times that predicted for setup A.", o.speed.source, slowdown.TPOTRatio)
+	if slowdown.Margin != nil {
+		fact = fmt.Sprintf("A fit to %s finds servers that are %s\u00a0%% slower than predicted for setup A.",
+			o.speed.source, formatPercent(*slowdown.Margin))
+	}
+
+	reason := "no margin can be so large"
+	if slowdown.Doubt != "" {
+		reason = studypage.WhyNotCovered(slowdown)
+	} else if o.get(marginField) != "" {
+		reason = "you have entered a smaller margin"
+	}
+
+	consequence := "the answer may be too small"
+	switch slower := o.slowerSearch; {
+	case slower == nil || slower.err != nil:
+	case !slower.hasWinner():
+		consequence = "the answer is too small, and no fleet was found for them"
+	case slower.recommendation.Best.System == search.recommendation.Best.System:
+		consequence = "this fleet is still enough"
+	default:
+		consequence = "you need " + fleetSizeText(slower.recommendation.Best) + ": " + slower.recommendation.Best.System
+	}
+	return fact + " That was not used, because " + reason + ". If your servers really are that slow, " + consequence + "."
+}
 
 // marginText says for which servers a search has sized its fleet, and what that costs.
 func marginText(rec *study.Recommendation) string {
-	text := fmt.Sprintf("It holds even if the servers are %.6g %% slower than predicted.", 100*rec.Margin)
+	text := "It holds even if the servers are " + formatPercent(rec.Margin) + "\u00a0% slower than predicted."
 	if plain := rec.Sensitivity.AsPredicted; plain != nil && plain.Digest != rec.Best.Digest {
 		text += " With no margin, it takes about " + fleetSizeText(plain) + "."
 	}
@@ -34,12 +128,12 @@ func marginText(rec *study.Recommendation) string {
 
 // marginRemark mentions a setup that meets the SLO for less than the fleet with a margin, which may be nil.
 func (o *searchOutcome) marginRemark(best *setupResult) (text string) {
-	if !o.hasMargin() {
+	if !slices.ContainsFunc(o.searches, func(search *fleetSearch) bool { return search.recommendation.Margin > 0 }) {
 		return ""
 	}
 
-	card, _ := bestSetup(o.cards)
-	if card != nil && card.meetsSLO() && (best == nil || cmp.Or(card.cost()) < cmp.Or(best.cost())) {
+	card, _ := o.bestSetup(o.cards)
+	if card != nil && o.passes(card) && (best == nil || cmp.Or(card.cost()) < cmp.Or(best.cost())) {
 		text = "Setup " + strings.ToUpper(card.letter) + " can " + o.goalText() +
 			" at the predicted speed, but the search found no fleet of its cost with this margin."
 	}

@@ -35,14 +35,9 @@ func (v formValues) filledOtherGPUs() []otherGPU {
 }
 
 // onGPU returns a copy of the form in which a setup has another GPU type, and no pools from an earlier search.
-// [formValues.fitScope] decides whether the setup keeps its fit.
 func (cf *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
 	moved := cf.withoutSearchPools(setupLetter)
 	moved.set(gpuField.forSetup(setupLetter), gpu)
-	if cf.usesFit(setupLetter) {
-		moved.set(skipFitField.forSetup(setupLetter),
-			moved.fitScope(cf.filesBySlot[fittedFile][0]).get(skipFitField.forSetup(setupLetter)))
-	}
 	return moved
 }
 

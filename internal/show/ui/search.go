@@ -39,6 +39,8 @@ type fleetSearch struct {
 	gpus        []string
 	pricesByGPU map[string]string // the lowest price that the form gives each GPU type, or ""
 
+	slowdown *study.MeasuredSlowdown // see [checkedForm.slowdownFor]
+
 	reportID       string
 	recommendation study.Recommendation
 	launchScript   string // "" without a best fleet
@@ -57,8 +59,10 @@ func (s *fleetSearch) command() command {
 		cmd = cmd.withArgs(priceField.formatArg(strings.Join(prices, ",")))
 	}
 
-	// The field is a stated margin, so an empty one must not leave the search its default.
-	return cmd.withArgs(marginField.formatArg(cmp.Or(s.form.get(marginField), "0")))
+	if margin := s.statedMargin(); margin != "" {
+		cmd = cmd.withArgs(marginField.formatArg(margin))
+	}
+	return cmd
 }
 
 // costsMoreThan reports whether even one GPU of the search's cheapest type costs more than usd an hour. It is always
@@ -133,6 +137,7 @@ func (cf *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSea
 					baseCommand: base,
 					gpus:        []string{gpu},
 					pricesByGPU: cf.pricesByGPU(setups),
+					slowdown:    cf.slowdownFor(setup),
 				})
 			} else if !slices.Contains(searches[i].gpus, gpu) {
 				searches[i].gpus = append(searches[i].gpus, gpu)
@@ -233,6 +238,7 @@ func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *search
 	form.rebuiltTraffic = search.form.rebuiltTraffic
 	w.form = form
 	w.setupResult = s.simulateSetup(ctx, form, setupLetter)
+	w.isOfSearch = true
 	return w
 }
 

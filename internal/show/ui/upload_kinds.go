@@ -84,10 +84,10 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 		file.fittedModel = gjson.GetBytes(text, "settings.model_name").Str
 		file.fittedGPU = gjson.GetBytes(text, "settings.gpu").Str
 		file.fittedDigest = gjson.GetBytes(text, "digest").Str
-		file.missesTTFT = gjson.GetBytes(text, `findings.#(code=="ttft_unexplained")`).Exists()
-		file.hasConfigWarning = gjson.GetBytes(text, `findings.#(code=="description_in_doubt")`).Exists()
+		file.fittedSpeed.Factor = cmp.Or(gjson.GetBytes(text, "weights.0").Num, 1)
 
-		// The error can be ignored, because the program validates the file.
+		// The errors can be ignored, because the program validates the file.
+		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "findings").Raw), &file.fittedSpeed.Findings)
 		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "deployment").Raw), &file.fittedServer)
 	case settingsFile:
 		file.settings, err = readSettings(file.name, text)

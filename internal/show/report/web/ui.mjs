@@ -548,6 +548,24 @@ await step('a correction goes with its benchmark', async () => {
   assert(await capacity() < 10)
 })
 
+await step('a slower benchmark reaches the search, and its fit in doubt leaves with its server', async () => {
+  await visit('model=llama-3.1-8b&a.tp=1&axis=batch&count=20&deadline=1')
+  await change(() => paste(benchmark(18)))
+  await search()
+  await says('#fleet', /not sized for the speed that you measured.*really are that slow/s)
+
+  await change(() => button('Use the measured speed').click())
+  await idle()
+  await says('#headline', /a fit that is in doubt/)
+
+  await change(() => field('a.gpu').fill('h100-pcie'))
+  await idle()
+  await says('#upload', /fitted\.json is no longer used/)
+  assert.equal(await field('fitted').inputValue(), '')
+  assert(!page.url().includes('fitted='))
+  assert.equal(await button('Use the measured speed').count(), 1)
+})
+
 await step('the box shows the pasted text that is in use', async () => {
   const boxHolds = text => page.waitForFunction(text => document.querySelector('#paste').value === text, text)
   await visit('model=llama-3.1-8b&a.tp=1&load=10')

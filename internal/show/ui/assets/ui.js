@@ -84,6 +84,14 @@ function show(parts) {
   for (const one of all('details [aria-invalid=true]')) reveal(one)
   for (const card of cards) showDefaults(card)
   if ('file-benchmark' in parts) showPasted()
+  if ('upload' in parts) takeDropped()
+}
+
+/** Empties the fields that the server has left out of its answer. */
+function takeDropped() {
+  setFields(new URLSearchParams(all('[data-dropped]')[0]?.dataset.dropped))
+  showFields()
+  history.replaceState(null, '', address())
 }
 
 /** Makes the box show the pasted text that is in use, as after a reload, the Back button or its removal. */
