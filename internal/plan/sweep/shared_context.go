@@ -41,7 +41,7 @@ func ShareContexts(setups iter.Seq[*config.Base]) SharedContexts {
 
 	shared := SharedContexts{tokensByMeans: map[string]int{}}
 	for key, traffics := range trafficsByMeans {
-		tokens := shortestContext(traffics)
+		tokens := ShortestContext(traffics)
 		if tokens > 0 && slices.ContainsFunc(traffics, func(t frommeans.Traffic) bool { return shortens(tokens, t) }) {
 			shared.tokensByMeans[key] = tokens
 		}
@@ -92,9 +92,9 @@ func meansKey(setup *config.Base) string {
 	return fmt.Sprint(*traffic.Input, *traffic.Output, optional.Or(traffic.Images, -1), " ", traffic.ImageSize)
 }
 
-// shortestContext returns the shortest of the traffics' contexts that holds the means of all, or 0 if none has a limit.
+// ShortestContext returns the shortest of the traffics' contexts that holds the means of all, or 0 if none has a limit.
 // Those means can differ only in the tokens that each model gives an image.
-func shortestContext(traffics []frommeans.Traffic) (tokens int) {
+func ShortestContext(traffics []frommeans.Traffic) (tokens int) {
 	meanTokens := 0.0
 	for _, t := range traffics {
 		meanTokens = max(meanTokens, t.Prompt()+t.Output)

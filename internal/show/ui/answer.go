@@ -84,6 +84,7 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 			return
 		}
 
+		s.shareContexts(r.Context(), form)
 		answer(r.Context(), form, out.send)
 
 		// Break the connection, or the browser would take an answer that the server's end has cut off for a whole one.

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/plan/inputs"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 )
 
@@ -128,7 +129,7 @@ func (cf *checkedForm) withRequests(cmd command) command {
 // the size of a batch.
 func (cf *checkedForm) withTraffic(cmd command, setupLetter string) command {
 	cmd = cf.withFit(cmd, setupLetter)
-	cmd = cf.withRequests(cmd)
+	cmd = cf.withSharedContext(cf.withRequests(cmd), setupLetter)
 	if cf.isBatch() {
 		if hours := cf.get(deadlineField); hours != "" {
 			cmd = cmd.withArgs("--slo=makespan<="+hours+"h", "--attain=100%")
@@ -143,16 +144,20 @@ func (cf *checkedForm) withTraffic(cmd command, setupLetter string) command {
 	return cmd.withArgs("--slo=" + cf.sloTargets(setupLetter)).withArgs(cf.argsFor(attainField)...)
 }
 
+// withLayout adds the parallel sizes of a layout, which may be nil.
+func (c command) withLayout(layout *study.Instance) command {
+	for _, f := range layoutFields {
+		if layout != nil && layout.Settings[f.configKey] > 0 {
+			c = c.withArgs(f.formatArg(strconv.Itoa(layout.Settings[f.configKey])))
+		}
+	}
+	return c
+}
+
 // sweepCommand returns the command that gives all metrics of a setup. It simulates the user's load and searches for the
 // highest load, and repeats both with slower servers. A batch has only one run.
 func (cf *checkedForm) sweepCommand(setup *setupResult) command {
-	cmd := cf.serverCommand("sweep", setup.letter, setupFields...)
-	for _, f := range layoutFields {
-		if setup.autoLayout != nil && setup.autoLayout.Settings[f.configKey] > 0 {
-			cmd = cmd.withArgs(f.formatArg(strconv.Itoa(setup.autoLayout.Settings[f.configKey])))
-		}
-	}
-
+	cmd := cf.serverCommand("sweep", setup.letter, setupFields...).withLayout(setup.autoLayout)
 	cmd = cf.withTraffic(cmd, setup.letter)
 	if cf.isBatch() {
 		return cmd.withArgs("--vary=arrival=burst")

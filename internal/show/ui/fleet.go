@@ -202,7 +202,7 @@ func (o *searchOutcome) scopeText() string {
 	}) {
 		text += " Your KV cache size applies only to its own layout; that of other layouts is estimated."
 	}
-	return text
+	return human.Join(" ", text, o.sharedContextText())
 }
 
 func (cf *checkedForm) routerScope(setup *setupResult) string {

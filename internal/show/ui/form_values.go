@@ -129,6 +129,7 @@ type checkedForm struct {
 	modelName      string // the catalogue's name; "" if files or launch lines supply all models
 	filesBySlot    map[string][]upload
 	engineBySetup  map[string]string // decides which key the token budget sets
+	contextBySetup map[string]int    // see [Server.shareContexts]
 	rebuiltTraffic *rebuiltTraffic   // nil unless the traffic comes from servers' counters
 
 	speed measuredSpeed // zero until the measurements have been compared

@@ -107,7 +107,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	model := human.Join(" in ",
 		form.modelDisplayName(setup.letter, setup.deployments[0].Model),
 		form.get(weightsField.forSetup(setup.letter)))
-	basis := "Simulated for " + model + form.speedBasis(setup) + "."
+	basis := human.Join(" ", "Simulated for "+model+form.speedBasis(setup)+".", form.sharedContextText())
 
 	switch {
 	case setup.meetsSLO() && form.isContradicted(setup):
@@ -118,7 +118,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	case form.isBatch():
 		return headlineText("No setup here can "+form.goalText(), "Each setup says how long it takes. "+basis)
 	case len(setups) > 1:
-		return headlineText("No setup here meets the SLO at "+load, searchAdvice)
+		return headlineText("No setup here meets the SLO at "+load, human.Join(" ", searchAdvice, form.sharedContextText()))
 	default: // the sentence that opens the command's screen comes first, once the command has ended
 		return headlineText(fleet+" misses the SLO at "+load,
 			human.Join(" ", setup.headline, setup.adviceOnMiss(form), basis))

@@ -236,6 +236,7 @@ func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *search
 	}
 
 	form.rebuiltTraffic = search.form.rebuiltTraffic
+	form.contextBySetup = map[string]int{setupLetter: search.form.contextBySetup[search.setupLetter]}
 	w.form = form
 	w.setupResult = s.simulateSetup(ctx, form, setupLetter)
 	w.isOfSearch = true
