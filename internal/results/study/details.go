@@ -90,6 +90,15 @@ func WithDetails(axes []string, records []Record, jsonRows []byte) (detailed []D
 	return detailed
 }
 
+// RecordsOfJSON returns the rows of a sweep.json as records.
+func RecordsOfJSON(axes []string, jsonRows []byte) []DetailedRecord {
+	var records []Record
+	for _, row := range gjson.ParseBytes(jsonRows).Array() {
+		records = append(records, RecordOfJSON(row))
+	}
+	return WithDetails(axes, records, jsonRows)
+}
+
 // restoreLabel returns the label that [restoreCell] has taken for a boolean, or else the cell as it is.
 func restoreLabel(cell string, labels []string) string {
 	i := slices.IndexFunc(labels, func(label string) bool { return table.NormalizeBool(label) == cell })

@@ -267,6 +267,18 @@ func (v *SweepView) keepsOnlyFullWork() bool {
 	return page.All(v.ranking.Choice.Rivals, func(t *ranking.Trial) bool { return t.ServedInFull() || t.Value(ranking.Work) == 0 })
 }
 
+// LostAmount says which part of the tokens is lost, such as "12.2 %" or "some".
+func LostAmount(loss *ranking.Loss) string {
+	const minShownShare = 0.001
+	switch {
+	case loss.Share >= minShownShare:
+		return human.Percent(loss.Share)
+	case loss.Share > 0:
+		return "under " + human.Percent(minShownShare)
+	}
+	return "some"
+}
+
 // describeLoss returns a sentence on [ranking.Choice].Loss, or "".
 func (v *SweepView) describeLoss() string {
 	loss := v.ranking.Choice.Loss
@@ -274,14 +286,7 @@ func (v *SweepView) describeLoss() string {
 		return ""
 	}
 
-	const minShownShare = 0.001
-	amount := "some"
-	if loss.Share >= minShownShare {
-		amount = human.Percent(loss.Share)
-	} else if loss.Share > 0 {
-		amount = "under " + human.Percent(minShownShare)
-	}
-	losesTokens := "loses " + amount + " of the tokens that " + nameInList(v.placeOfSetup(loss.Rival)) + " serves."
+	losesTokens := "loses " + LostAmount(loss) + " of the tokens that " + nameInList(v.placeOfSetup(loss.Rival)) + " serves."
 
 	switch place := v.placeOfSetup(loss.Trial); {
 	case loss.Trial == v.ranking.Choice.Winner:

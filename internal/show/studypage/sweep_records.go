@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/reprise-sim/reprise/internal/results/ranking"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -45,10 +43,5 @@ func ReadSweepHeadline(document []byte) (string, error) {
 	if err := json.Unmarshal(document, &s); err != nil {
 		return "", err
 	}
-
-	var records []study.Record
-	for _, row := range gjson.ParseBytes(s.Rows).Array() {
-		records = append(records, study.RecordOfJSON(row))
-	}
-	return viewOf(&s.Sweep, study.WithDetails(s.Axes, records, s.Rows)).answer().headline, nil
+	return viewOf(&s.Sweep, study.RecordsOfJSON(s.Axes, s.Rows)).answer().headline, nil
 }

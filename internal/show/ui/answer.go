@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tidwall/gjson"
 	g "maragu.dev/gomponents"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -103,20 +104,29 @@ type setupResult struct {
 	knee         *study.Knee
 	deployments  []metrics.Deployment
 	findings     metrics.Findings
-	voidFindings metrics.Findings // the findings that invalidate the trial at the user's load
-	headline     string           // the sentence that opens the command's screen; set with sweep
-	sweep        *study.Sweep     // set once the command has succeeded
-	cmdErr       *commandError    // set once the command has failed
+	voidFindings metrics.Findings       // the findings that invalidate the trial at the user's load
+	headline     string                 // the sentence that opens the command's screen; set with sweep
+	sweep        *study.Sweep           // set once the command has succeeded
+	rows         []study.DetailedRecord // those of the sweep; set with it
+	cmdErr       *commandError          // set once the command has failed
 }
 
 // trialAtUserLoad returns the last trial at the user's load, which is the longest, or nil.
 func (r *setupResult) trialAtUserLoad() *study.Point {
-	for _, p := range slices.Backward(r.points) {
-		if p.Purpose == study.Given && !p.Slower {
-			return &p
-		}
+	if i := r.indexAtUserLoad(); i >= 0 {
+		return new(r.points[i])
 	}
 	return nil
+}
+
+// indexAtUserLoad returns the place of [setupResult.trialAtUserLoad] among the points and the rows, or -1.
+func (r *setupResult) indexAtUserLoad() int {
+	for i, p := range slices.Backward(r.points) {
+		if p.Purpose == study.Given && !p.Slower {
+			return i
+		}
+	}
+	return -1
 }
 
 func (r *setupResult) hasEnded() bool { return r.sweep != nil || r.cmdErr != nil }
@@ -175,6 +185,7 @@ func (r *setupResult) applyEvent(e study.Event) {
 // sweepDocument is the JSON that a sweep prints.
 type sweepDocument struct {
 	study.Sweep
+	rows     []study.DetailedRecord
 	headline string
 }
 
@@ -184,6 +195,7 @@ func (d *sweepDocument) UnmarshalJSON(text []byte) error {
 		return err
 	}
 
+	d.rows = study.RecordsOfJSON(d.Axes, []byte(gjson.GetBytes(text, "rows").Raw))
 	headline, err := studypage.ReadSweepHeadline(text)
 	if headline != "" {
 		d.headline = headline + "."
@@ -206,6 +218,7 @@ func (r *setupResult) finish(form *checkedForm, document *sweepDocument, err err
 		deployments: sweep.Deployments,
 		headline:    document.headline,
 		sweep:       sweep,
+		rows:        document.rows,
 	}
 	if p := r.trialAtUserLoad(); p != nil {
 		r.findings = slices.Clone(p.Findings)

@@ -210,8 +210,12 @@ func TestACloseLeadIsDoubtedOnlyInAPredictedCost(t *testing.T) {
 			return edits.Replace(sweepJSON(gpus, true))
 		}
 		cards := map[string]string{"sweep": result(5, "h100", c.costOfA), "--instances=6": result(6, c.gpuOfB, c.costOfB)}
+		form := []string{"b.gpu", c.gpuOfB, "b.instances", "6"}
+		if c.costOfA != `"job":null` {
+			form = append(form, "axis", "batch")
+		}
 
-		got := startServer(t, fakeSearchRunner("", cards)).postForm("/answer", "b.gpu", c.gpuOfB, "b.instances", "6")
+		got := startServer(t, fakeSearchRunner("", cards)).postForm("/answer", form...)
 
 		headline := visibleText(got["headline"])
 		wantIn(t, headline, "A is the cheapest.")

@@ -9,6 +9,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
@@ -57,7 +58,7 @@ type loadCharts struct {
 // renderCharts plots attainment, cost, TTFT and TPOT. The charts show each setup's capacity, what lower loads cost, and
 // which latency limits the capacity.
 func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
-	charts := loadCharts{checkedForm: form, setups: simulatedSetups(setups)}
+	charts := loadCharts{checkedForm: form, setups: lists.Filter(setups, (*setupResult).wasSimulated)}
 	if len(charts.setups) == 0 || form.isBatch() {
 		return nil
 	}

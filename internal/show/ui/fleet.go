@@ -147,12 +147,7 @@ func (o *searchOutcome) best() *setupResult {
 
 	holdsAsSized := func(setup *setupResult) bool { return !o.lacksMargin(setup) }
 	sized := slices.Concat(lists.Filter(winners, holdsAsSized), lists.Filter(o.cards, o.needsNoMargin))
-	for _, setups := range [][]*setupResult{sized, winners} {
-		if setup, _ := o.bestSetup(setups); setup != nil && o.passes(setup) {
-			return setup
-		}
-	}
-	return nil
+	return cmp.Or(o.chooseAmong(sized).best, o.chooseAmong(winners).best)
 }
 
 // winnerOf returns the winner whose result is setup, or nil.
@@ -286,7 +281,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	})
 	if sameCardIndex >= 0 {
 		content = g.Group{paragraph("That is setup " + strings.ToUpper(outcome.cards[sameCardIndex].letter) + ".")}
-	} else if bestCard, _ := outcome.bestSetup(outcome.cards); bestCard != nil && outcome.passes(bestCard) &&
+	} else if bestCard := outcome.chooseAmong(outcome.cards).best; bestCard != nil &&
 		cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
 		content = g.Group{
 			paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings."),

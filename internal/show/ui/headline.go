@@ -11,7 +11,6 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/base/text/human"
-	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
@@ -44,52 +43,10 @@ func (s *Server) formErrorUpdates(v formValues, cmdErr *commandError) domUpdates
 	return updates
 }
 
-// simulatedSetups returns the setups that were simulated at the user's load.
-func simulatedSetups(setups []*setupResult) []*setupResult {
-	return slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !setup.wasSimulated() })
-}
-
-// passes reports whether a setup meets the SLO at a speed that no measurement contradicts.
-func (cf *checkedForm) passes(setup *setupResult) bool {
-	return setup.wasSimulated() && setup.meetsSLO() && !cf.isContradicted(setup)
-}
-
-// bestSetup returns the setup for the headline: the cheapest that meets the SLO, or else the first that was simulated,
-// or nil. If a setup that meets the SLO lacks a price, setups are compared by GPUs (GPU-hours for a batch),
-// and byPrice is false.
-func (cf *checkedForm) bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
-	setups = simulatedSetups(setups)
-	meeting := slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !cf.passes(setup) })
-	if len(meeting) == 0 {
-		return append(setups, nil)[0], false
-	}
-
-	byPrice = !slices.ContainsFunc(meeting, func(setup *setupResult) bool {
-		return setup.trialAtUserLoad().USDPerHour == nil
-	})
-
-	best = meeting[0]
-	for _, setup := range meeting {
-		if setup.comparedCost(byPrice) < best.comparedCost(byPrice) {
-			best = setup
-		}
-	}
-	return best, byPrice
-}
-
-// comparedCost returns the cost by which [bestSetup] chooses.
-func (r *setupResult) comparedCost(byPrice bool) float64 {
-	usd, size := r.cost()
-	if byPrice {
-		return usd
-	}
-	return size
-}
-
 // renderHeadline shows the answer in one sentence, followed by its basis or by advice.
 func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
-	setup, byPrice := form.bestSetup(setups)
-	if setup == nil {
+	firstSimulated := slices.IndexFunc(setups, (*setupResult).wasSimulated)
+	if firstSimulated < 0 {
 		return renderFailureHeadline(form, setups)
 	}
 
@@ -97,6 +54,8 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 		return renderContradiction(form)
 	}
 
+	choice := form.chooseAmong(setups)
+	setup := cmp.Or(choice.best, setups[firstSimulated])
 	trial := setup.trialAtUserLoad()
 	gpus := formatGPUs(*trial.GPUs) + " × " + strings.ToUpper(setup.gpu(form))
 	if setup.isAutoscaled() {
@@ -126,8 +85,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
 	if len(setups) > 1 {
-		basis += " Of the setups that " + form.goalText() + ", " + describeCheapest(form, setups, setup, byPrice) + "."
-		basis = human.Join(" ", basis, doubtCheapest(form, setups, setup, byPrice))
+		basis += " " + choice.describe(form)
 	}
 	return headlineText(title, human.Join(" ", setup.headline, setup.capacityCostText(form), basis))
 }
@@ -156,62 +114,6 @@ func (cf *checkedForm) speedBasis(setup *setupResult) string {
 		return " with " + fit.name + ", a fit that is in doubt"
 	}
 	return " with " + fit.name + ", the speed that you measured"
-}
-
-// costText formats [setupResult.comparedCost]. Costs that read the same on the cards count as equal.
-func (r *setupResult) costText(byPrice bool) string {
-	if byPrice {
-		return page.Dollars(r.comparedCost(byPrice))
-	}
-	return human.Short(r.comparedCost(byPrice))
-}
-
-// describeCheapest names the best setup, and with it the others that meet the SLO at the same cost.
-func describeCheapest(form *checkedForm, setups []*setupResult, best *setupResult, byPrice bool) string {
-	var letters []string
-	for _, setup := range simulatedSetups(setups) {
-		if form.passes(setup) && setup.costText(byPrice) == best.costText(byPrice) {
-			letters = append(letters, strings.ToUpper(setup.letter))
-		}
-	}
-
-	switch names := page.ListOf(letters); {
-	case len(letters) > 1 && byPrice:
-		return names + " tie for the lowest cost"
-	case len(letters) > 1:
-		return names + " tie for the least GPU time"
-	case byPrice:
-		return names + " is the cheapest"
-	default:
-		return names + " needs the least GPU time"
-	}
-}
-
-// doubtCheapest returns a sentence on the setups over which the best one leads by less than the prediction error, or "".
-// The cost of a job or of an autoscaled fleet is predicted, and that of a fixed fleet's hour is not.
-func doubtCheapest(form *checkedForm, setups []*setupResult, best *setupResult, byPrice bool) string {
-	var letters []string
-	for _, rival := range simulatedSetups(setups) {
-		isPredicted := best.trialAtUserLoad().Job != nil || best.isAutoscaled() || rival.isAutoscaled()
-		if !isPredicted || !form.passes(rival) || rival.costText(byPrice) == best.costText(byPrice) {
-			continue
-		}
-
-		changesKey := func(key string) bool {
-			return slices.ContainsFunc(setupFields, func(f formField) bool {
-				return f.configKey == key && form.get(f.forSetup(best.letter)) != form.get(f.forSetup(rival.letter))
-			})
-		}
-		lead := compare.PredictedLead(rival.comparedCost(byPrice) / best.comparedCost(byPrice))
-		if compare.ModelErrorBetween(best.deployments, rival.deployments, changesKey).Covers(lead) {
-			letters = append(letters, strings.ToUpper(rival.letter))
-		}
-	}
-
-	if letters == nil {
-		return ""
-	}
-	return "The lead over " + page.ListOf(letters) + " is within the prediction error."
 }
 
 // priceText continues a sentence with the price of an hour, or with the duration and the price of a job.

@@ -132,8 +132,8 @@ func (o *searchOutcome) marginRemark(best *setupResult) (text string) {
 		return ""
 	}
 
-	card, _ := o.bestSetup(o.cards)
-	if card != nil && o.passes(card) && (best == nil || cmp.Or(card.cost()) < cmp.Or(best.cost())) {
+	card := o.chooseAmong(o.cards).best
+	if card != nil && (best == nil || cmp.Or(card.cost()) < cmp.Or(best.cost())) {
 		text = "Setup " + strings.ToUpper(card.letter) + " can " + o.goalText() +
 			" at the predicted speed, but the search found no fleet of its cost with this margin."
 	}
