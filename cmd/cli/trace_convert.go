@@ -28,7 +28,7 @@ recording by replaying the trace through reprise record with every token forced.
 					Remedy("Remove --redact. To keep all ids without the messages, then use trace redact with --ids=false.")
 			}
 			if redact {
-				return f.redact(cmd, args, defaultRedaction())
+				return f.redact(cmd, args, redactionWith(""))
 			}
 
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
@@ -47,6 +47,6 @@ recording by replaying the trace through reprise record with every token forced.
 	f.add(cmd)
 	cmd.Flags().StringVar(&expertsFrom, "experts-from", "",
 		"give each call the experts of the call with the same tokens in this `RECORDING`")
-	cmd.Flags().BoolVar(&redact, "redact", false, "remove the text and hide the token ids, as trace redact does")
+	cmd.Flags().BoolVar(&redact, "redact", false, "remove the text and hide the ids, as trace redact does")
 	return cmd
 }

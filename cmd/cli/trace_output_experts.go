@@ -2,9 +2,11 @@ package cli
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/base/files/input"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/experts"
@@ -17,6 +19,14 @@ func (f *traceOutputFlags) withExperts(
 	cmd *cobra.Command, dst trace.Sink, path string, inputFiles []trace.File,
 ) (trace.Sink, error) {
 	if f.dropsExperts {
+		hasExperts := func(file trace.File) bool {
+			_, err := input.Stat(experts.Find(file.Path))
+			return err == nil
+		}
+		if slices.ContainsFunc(inputFiles, hasExperts) {
+			printRemark(cmd.ErrOrStderr(),
+				"expert ids are dropped, because they may give the text away: trace redact --ids=false keeps all ids")
+		}
 		return dst, nil
 	}
 	if f.expertRoutes != nil {

@@ -16,16 +16,16 @@ func newTraceRedact() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "redact FILE...",
 		Short: "Remove the text from a trace",
-		Long: `Remove messages, tool arguments, tool results and stop strings. Token ids are replaced by
-hashes that no tokenizer can decode, and expert ids are dropped. Names, lengths, times and
-shared prefixes stay, so a simulation has the same cache hits. A replay sends made-up prompts.
+		Long: `Remove messages, tool arguments, tool results and stop strings. Token ids and block ids are
+replaced by hashes that no tokenizer can decode, and expert ids are dropped. Names, lengths,
+times and shared prefixes stay, so a simulation has the same cache hits. A replay sends
+made-up prompts.
 
 Copies that are made separately share prefixes only if they have the same --salt. Whoever
 knows or guesses the salt can recover the text.
 
 --ids=false keeps all ids, for a replay token for token. Anyone with the tokenizer can read
-such a copy. A trace without token ids keeps its block ids and expert ids, unless you give
---ids or --salt.`,
+such a copy.`,
 		Example: `  reprise trace redact examples/agents.jsonl --out redacted.jsonl`,
 		Args:    requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,10 +36,8 @@ such a copy. A trace without token ids keeps its block ids and expert ids, unles
 					Remedy("Remove one of them.")
 			case !replacesIDs:
 				return f.redact(cmd, args, transform.Redaction{})
-			case salt != "" || cmd.Flags().Changed("ids"):
-				return f.redact(cmd, args, transform.Redaction{Salt: cmp.Or(salt, rand.Text())})
 			}
-			return f.redact(cmd, args, defaultRedaction())
+			return f.redact(cmd, args, redactionWith(salt))
 		},
 	}
 
@@ -49,8 +47,9 @@ such a copy. A trace without token ids keeps its block ids and expert ids, unles
 	return cmd
 }
 
-func defaultRedaction() transform.Redaction {
-	return transform.Redaction{Salt: rand.Text(), OnlyWithTokenIDs: true}
+// redactionWith returns a redaction that replaces all ids. Without a salt, it draws a random one.
+func redactionWith(salt string) transform.Redaction {
+	return transform.Redaction{Salt: cmp.Or(salt, rand.Text())}
 }
 
 // redact reads a trace and writes its redacted copy.

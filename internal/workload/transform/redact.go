@@ -18,8 +18,6 @@ import (
 type Redaction struct {
 	// Salt is the secret on which all new ids depend. Without one, the ids stay, and so do the expert ids.
 	Salt string
-	// OnlyWithTokenIDs leaves the block ids and the expert ids alone if the trace has no token ids.
-	OnlyWithTokenIDs bool
 }
 
 // Redacted is the result of [Redact].
@@ -84,10 +82,9 @@ func hasTokenIDs(t trace.Trace) (bool, error) {
 
 // redactor redacts what [trace.Redact] leaves of a trace.
 type redactor struct {
-	keepsSamplingIDs bool
-	replacesIDs      bool          // the ids of prompts and outputs
-	blockScope       uint64        // from which new block ids are derived
-	key              *redactionKey // nil unless there are token ids to replace
+	replacesIDs bool
+	blockScope  uint64        // from which new block ids are derived
+	key         *redactionKey // nil unless there are token ids to replace
 
 	// cacheSaltAlias returns the JSON string that replaces a call's cache salt.
 	cacheSaltAlias func(cacheSalt string) string
@@ -95,10 +92,9 @@ type redactor struct {
 
 func newRedactor(r Redaction, hasTokenIDs bool) (result *redactor, err error) {
 	result = &redactor{
-		keepsSamplingIDs: r.Salt == "",
-		replacesIDs:      r.Salt != "" && (hasTokenIDs || !r.OnlyWithTokenIDs),
-		blockScope:       token.Identity(r.Salt),
-		cacheSaltAlias:   new(tasks.SaltAliases).JSON,
+		replacesIDs:    r.Salt != "",
+		blockScope:     token.Identity(r.Salt),
+		cacheSaltAlias: new(tasks.SaltAliases).JSON,
 	}
 	if !result.replacesIDs || !hasTokenIDs {
 		return result, nil
@@ -138,7 +134,7 @@ func (r *redactor) redactTask(task *trace.Task) {
 			continue
 		}
 
-		details.Sampling = numericSettings(details.Sampling, r.keepsSamplingIDs, r.cacheSaltAlias)
+		details.Sampling = numericSettings(details.Sampling, !r.replacesIDs, r.cacheSaltAlias)
 		if r.replacesIDs {
 			details.Experts = nil // they depend on the tokens, and so can give them away
 		}

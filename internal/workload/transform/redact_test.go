@@ -16,7 +16,7 @@ import (
 const plainHeader = `{"schema":"reprise.trace","version":1,"block_size":2,"ids":"global"}` + "\n"
 
 // byDefault is the redaction of a user who gives no flag, except that its salt is not random.
-var byDefault = transform.Redaction{Salt: "salt", OnlyWithTokenIDs: true}
+var byDefault = transform.Redaction{Salt: "salt"}
 
 func redactAndReopen(t *testing.T, original trace.Trace, redaction transform.Redaction) trace.Trace {
 	redacted := mustGet(transform.Redact(original, redaction))
@@ -121,16 +121,16 @@ func TestAPromptStillRepeatsARetokenizedOutput(t *testing.T) {
 	expect.Equal(t, "the repeated ids", contextsOf(redacted)[1][1:], tasks.RetokenizedOutput(firstCall))
 }
 
-func TestATraceWithoutTokenIDsKeepsItsOtherIDsByDefault(t *testing.T) {
+func TestATraceWithoutTokenIDsLosesItsOtherIDsToo(t *testing.T) {
 	original := oneCall(t, `"input":{"length":3,"hash_ids":[1,2]},"output":{"length":1},"experts":{"key":"a"}`)
 
-	unasked := redactAndReopen(t, original, byDefault)
-	asked := redactAndReopen(t, original, transform.Redaction{Salt: "salt"})
+	hidden := redactAndReopen(t, original, byDefault)
+	kept := redactAndReopen(t, original, transform.Redaction{})
 
-	expect.Equal(t, "by default", nativeText(unasked), nativeText(original))
-	expect.Equal(t, "the ids stay on request", strings.Contains(nativeText(asked), "[1,2]"), false)
-	expect.Equal(t, "the experts stay on request", strings.Contains(nativeText(asked), "experts"), false)
-	expect.Equal(t, "the header", asked.Header(), original.Header())
+	expect.Equal(t, "the block ids stay", strings.Contains(nativeText(hidden), "[1,2]"), false)
+	expect.Equal(t, "the experts stay", strings.Contains(nativeText(hidden), "experts"), false)
+	expect.Equal(t, "the header", hidden.Header(), original.Header())
+	expect.Equal(t, "without a salt", nativeText(kept), nativeText(original))
 }
 
 func TestTheHeaderHoldsNoDigestThatIsKnownWithoutTheSalt(t *testing.T) {
