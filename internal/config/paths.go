@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/files/input"
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/parameter"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/models/latency"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/simulate"
@@ -63,10 +64,17 @@ func (s *pathSetting) isPath(dir string) bool {
 		}
 	}
 
-	// A GPU is described by a file, and people name the folder of a run after its GPU.
-	info, err := input.Stat(relativeTo(dir, *s.path))
-	isFolderOfGPU := err == nil && info.IsDir() && strings.HasSuffix(s.key, ".gpu")
-	return err == nil && !isFolderOfGPU
+	path := relativeTo(dir, *s.path)
+	info, err := input.Stat(path)
+	switch {
+	case err != nil:
+		return false
+	case strings.HasSuffix(s.key, ".gpu"): // a GPU is described by a file, and people name the folder of a run after it
+		return !info.IsDir()
+	case s.namesModel():
+		return !checkpoint.IsResultFolder(path)
+	}
+	return true
 }
 
 // anchorPaths makes paths relative to the working directory instead of the file that names them. dirOf

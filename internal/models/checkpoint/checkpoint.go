@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/files/input"
+	"github.com/reprise-sim/reprise/internal/base/files/stored"
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/models/modelname"
@@ -124,16 +125,25 @@ func convertIntegerConfig(text []byte) []byte {
 	return fmt.Appendf(nil, "{\"quantization\": %s\n}", strings.Replace(renamed, "{", `{"quant_method": "gptq",`, 1))
 }
 
+// IsResultFolder reports whether a path leads to a result of Reprise without a config.json. People name the folder of a
+// run after its model, so such a folder does not hide that name. Any other folder does, because it may hold weights in
+// a form that is not covered.
+func IsResultFolder(path string) bool {
+	_, configErr := input.Stat(filepath.Join(path, "config.json"))
+	return configErr != nil && stored.In(path).Kind != stored.None
+}
+
 // NamedBy returns the checkpoint that a value of latency.model_name names, or "" if it only describes a model.
 // m is that model, or nil.
 func NamedBy(name string, m *arch.Model) string {
 	info, err := input.Stat(name)
+	exists := err == nil && !IsResultFolder(name)
 	switch {
-	case err == nil && info.IsDir():
+	case exists && info.IsDir():
 		return name
 	case filepath.Base(name) == "config.json" && holdsWeights(filepath.Dir(name)):
 		return filepath.Dir(name)
-	case err != nil && strings.Contains(name, "/"):
+	case !exists && strings.Contains(name, "/"):
 		return name
 	case m != nil:
 		return ID(m)

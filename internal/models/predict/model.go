@@ -34,7 +34,7 @@ func Model(name string) (*arch.Model, error) { return ModelAs(name, "") }
 
 // ModelAs is like [Model], but reads a config.json as one of [arch.Families], unless family is empty.
 func ModelAs(name, family string) (*arch.Model, error) {
-	if info, err := input.Stat(name); err == nil && info.IsDir() {
+	if info, err := input.Stat(name); err == nil && info.IsDir() && !checkpoint.IsResultFolder(name) {
 		config := filepath.Join(name, "config.json")
 
 		// For a kind of model that is not covered, such as GGUF,
