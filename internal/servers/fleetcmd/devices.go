@@ -22,11 +22,15 @@ type DeviceUse struct {
 	Servers, GPUs int
 }
 
+func (u DeviceUse) usesAnyOf(ids []string) bool {
+	return slices.ContainsFunc(u.IDs, func(id string) bool { return slices.Contains(ids, id) })
+}
+
 // Overbooks reports whether the servers that have one of some devices need more GPUs than they have together.
 func Overbooks(ids []string, uses []DeviceUse) bool {
 	var total DeviceUse
 	for _, use := range uses {
-		if slices.ContainsFunc(use.IDs, func(id string) bool { return slices.Contains(ids, id) }) {
+		if use.usesAnyOf(ids) {
 			total.IDs = lists.AppendMissing(total.IDs, use.IDs...)
 			total.Servers += use.Servers
 			total.GPUs += use.GPUs
@@ -70,11 +74,13 @@ type pinnedServer struct {
 	DeviceUse
 	host string // "" unless the server binds the address of one machine
 	port string // on the machine
+
+	fillsGPU bool // see [servercmd.Command.FillsGPU]
 }
 
 // SharesDevices reports whether the script runs several servers on too few of one machine's GPUs. A pasted text may
 // hold the commands of several machines, so two servers count as apart if they bind different hosts or the same port, or
-// if a router lists several hosts.
+// if a router lists several hosts. Pasted servers that each fill a GPU are apart too, since they could not start otherwise.
 func (s *Script) SharesDevices() bool {
 	for _, router := range s.Routers {
 		hosts := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(router.WorkerHosts()))), localHost.MatchString)
@@ -87,13 +93,15 @@ func (s *Script) SharesDevices() bool {
 	for i, server := range servers {
 		var uses []DeviceUse
 		takenPorts := map[string]bool{}
+		areApart := s.isPasted
 		for _, other := range servers[i:] {
 			if other.host == server.host && !takenPorts[other.port] {
 				takenPorts[other.port] = true
 				uses = append(uses, other.DeviceUse)
+				areApart = areApart && (other.fillsGPU || !other.usesAnyOf(server.IDs))
 			}
 		}
-		if Overbooks(server.IDs, uses) {
+		if !areApart && Overbooks(server.IDs, uses) {
 			return true
 		}
 	}
@@ -177,6 +185,7 @@ func readPinnedServer(call script.Call, leader *servercmd.Command) (server pinne
 	}
 
 	server.port = cmp.Or(publishedPort, server.port)
+	server.fillsGPU = leader.FillsGPU()
 	server.DeviceUse = DeviceUse{IDs: ids, Servers: 1, GPUs: max(1, leader.GPUs()/leader.Nodes())}
 	return server
 }

@@ -8,7 +8,11 @@ import (
 )
 
 func TestTheServersOfAScriptMayShareADevice(t *testing.T) {
-	shorthand := strings.NewReplacer("ON=", "CUDA_VISIBLE_DEVICES=", "SERVE", "vllm serve M", "IMAGE", "vllm/vllm-openai --model M")
+	shorthand := strings.NewReplacer(
+		"ON=", "CUDA_VISIBLE_DEVICES=",
+		"SERVE", "vllm serve M --gpu-memory-utilization 0.45",
+		"IMAGE", "vllm/vllm-openai --model M --gpu-memory-utilization 0.45",
+	)
 	for script, want := range map[string]bool{
 		"ON=0 SERVE --port 1 & ON=0 SERVE --port 2":                 true,
 		"export ON=0; SERVE --port 1 & SERVE --port 2":              true,
@@ -36,5 +40,60 @@ func TestTheServersOfAScriptMayShareADevice(t *testing.T) {
 		}
 
 		expect.Equal(t, script, fleet.SharesDevices, want)
+	}
+}
+
+func TestServersThatEachFillAGPUShareNone(t *testing.T) {
+	const sglang = "python -m sglang.launch_server --model-path M"
+	for server, isShared := range map[string]bool{
+		"vllm serve M":   false,
+		sglang:           false,
+		"trtllm-serve M": false,
+
+		"vllm serve M --gpu-memory-utilization 0.51":      false,
+		"vllm serve M --gpu-memory-utilization 0.5":       true,
+		"vllm serve M --gpu-memory-utilization 0.45":      true,
+		sglang + " --mem-fraction-static 0.8":             false,
+		sglang + " --mem-fraction-static 0.4":             true,
+		"trtllm-serve M --free_gpu_memory_fraction 0.3":   true,
+		"vllm serve M --kv-cache-memory-bytes 8G":         true,
+		"vllm serve M --kv-cache-memory-bytes None":       false,
+		"vllm serve M --num-gpu-blocks-override 100":      true,
+		sglang + " --max-total-tokens 9000":               true,
+		"vllm serve M --gpu-memory-utilization $SHARE":    true,
+		"vllm serve $ARGS":                                true,
+		"trtllm-serve M --extra_llm_api_options own.yaml": true,
+	} {
+		pinned := "CUDA_VISIBLE_DEVICES=0 " + server
+
+		fleet, err := ParseFleet(pinned+" --port 1 & "+pinned+" --port 2", nil)
+
+		expect.NoError(t, err)
+		expect.Equal(t, server, fleet.SharesDevices, isShared)
+	}
+}
+
+func TestMachinesNeedNoAddressIfTheirServersFillTheirGPUs(t *testing.T) {
+	shorthand := strings.NewReplacer(
+		"SERVE", "CUDA_VISIBLE_DEVICES=0,1 python -m sglang.launch_server --model-path M --tp 2",
+		"ROUTE", "python -m sglang_router.launch_router",
+		"PREFILL", "--disaggregation-mode prefill --port 1",
+		"DECODE", "--disaggregation-mode decode --port 2",
+		"RUN", "run --gpus device=0",
+		"HALF", "--mem-fraction-static 0.5",
+	)
+	for script, isShared := range map[string]bool{
+		"SERVE PREFILL & SERVE DECODE & ROUTE --pd-disaggregation --prefill http://$P:1 --decode http://$D:2":         false,
+		"SERVE --port 1 & SERVE --port 2 & ROUTE --worker-urls http://127.0.0.1:1 http://b:2":                         false,
+		"docker -H a RUN -p 1:8000 vllm/vllm-openai --model M & docker -H b RUN -p 2:8000 vllm/vllm-openai --model M": false,
+
+		"SERVE HALF --host a --port 1 & SERVE HALF --host b --port 2": false,
+		"SERVE PREFILL & SERVE DECODE HALF":                           true,
+		"SERVE PREFILL HALF & SERVE DECODE":                           true,
+	} {
+		fleet, err := ParseFleet(shorthand.Replace(script), nil)
+
+		expect.NoError(t, err)
+		expect.Equal(t, script, fleet.SharesDevices, isShared)
 	}
 }

@@ -21,7 +21,7 @@ type Fleet struct {
 // ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
 // file that --config names.
 func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, error) {
-	var parsed Script
+	parsed := Script{isPasted: true}
 	pools, err := servercmd.ParsePools(text, read, parsed.addRouter)
 	if err != nil {
 		return nil, err
@@ -120,6 +120,7 @@ type Script struct {
 	Routers []*Router
 
 	routerCalls, otherCalls []script.Call
+	isPasted                bool // and so may run on several machines, unlike the command of a container
 }
 
 // RunningRouters counts the routers that the script runs at the same time.
