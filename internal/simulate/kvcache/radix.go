@@ -39,6 +39,8 @@ type RadixRules struct {
 
 	ProtectedHits *int // under [SLRU], the inserts from which a node is protected; nil: 2
 	TailTokens    int  // under [TLRU], the last tokens of a path, which its next prompt may have to compute again
+
+	KeepsEarlierStates bool // a new recurrent state does not free those of its ancestors
 }
 
 // Content is the tokens of one request. The tree refers to it while it caches any of them.

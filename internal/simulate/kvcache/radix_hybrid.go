@@ -54,7 +54,9 @@ func (t *Radix) insertSideData(c *Claim, oldEnd, firstNew int) {
 	case tip != &t.root && !tip.side.isPresent:
 		c.side.numStates--
 		t.sidePool.allocateData(tip, t.clock)
-		t.dropEarlierStates(tip)
+		if !t.KeepsEarlierStates {
+			t.dropEarlierStates(tip)
+		}
 	}
 
 	t.touchSideData(c.tip)

@@ -55,9 +55,9 @@ func pickRandom[T any](r *rand.Rand, values ...T) T {
 }
 
 func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
-	rules := "sglang"
-	if !hybrid {
-		rules = pickRandom(r, "sglang", "sglang-0.5", "aisimulate")
+	rules := pickRandom(r, "sglang", "sglang-0.5", "aisimulate")
+	if hybrid && rules == "aisimulate" { // it has no second pool
+		rules = "sglang"
 	}
 
 	// Draw until the settings are valid together.

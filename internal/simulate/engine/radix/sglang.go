@@ -47,10 +47,13 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglang
 		Eviction:      evictionByName[sglang.EvictionPolicy],
 		ProtectedHits: sglang.SLRUProtectedThreshold,
 		TailTokens:    sglang.TLRUThreshold - sglang.TLRUNextPromptEstimate,
+
+		KeepsEarlierStates: version.keepsEarlierStates,
 	})
 	r.newTokenRatio = newRatio(s, 1)
 	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
 	addSecondPool(r, s)
+	r.recurrentStates.cachesEachChunk = version.cachesEachChunk
 	r.adapterSlots = lora.NewSlots(lora.Rules{
 		NumSlots:      s.MaxLoRAs,
 		BaseTakesSlot: true,

@@ -114,7 +114,7 @@ func uncheckedSettings(s *engine.Settings) string {
 	return ""
 }
 
-// uncheckedSettings05 is [uncheckedSettings] for SGLang 0.5, whose second pools are simulated by the rules of 1.0.
+// uncheckedSettings05 is [uncheckedSettings] for SGLang 0.5, for whose second pools no decisions are recorded.
 func uncheckedSettings05(s *engine.Settings) string {
 	if window, states := secondPool(s); window+states > 0 {
 		return "sliding-window or Mamba layers"

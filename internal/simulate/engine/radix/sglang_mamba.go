@@ -13,6 +13,8 @@ type recurrentStates struct {
 	pool       *kvcache.Radix
 	cache      *prefixCache
 	stateRules // zero for a model without such layers
+
+	cachesEachChunk bool // see [versionRules]
 }
 
 // stateRules says how many states a request holds, and when it saves one.
@@ -91,9 +93,9 @@ func (a *prefillAdder) statesFit(req *request) bool {
 // branchCut returns the length at which a chunk ends at the branching point, or 0 if the chunk need not be cut
 // (_mamba_branch_cut). The uncut chunk covers at most tokens [from, from+limit). A chunk saves only one state. If no
 // later chunk would save a state, this chunk must save the prompt's last one, so the state at the branching point needs
-// a chunk of its own.
+// a chunk of its own. SGLang 0.5 cuts no chunk.
 func (s *recurrentStates) branchCut(req *request, from, limit int) int {
-	if !s.hasBuffer() {
+	if !s.hasBuffer() || s.cachesEachChunk {
 		return 0
 	}
 
@@ -108,7 +110,8 @@ func (s *recurrentStates) branchCut(req *request, from, limit int) int {
 }
 
 // startChunks gives the requests of a prefill batch their states, and notes which state each chunk will save. That is
-// the last one on the grid, or the one at the branching point if a later chunk will save a further state.
+// the last one on the grid, or the one at the branching point if a later chunk will save a further state. SGLang 0.5
+// always prefers the branching point (_mamba_radix_cache_v2_req_prepare_for_extend).
 func (s *recurrentStates) startChunks(b *batch) {
 	grid := s.prefillGrid
 	for _, entry := range b.entries {
@@ -121,7 +124,7 @@ func (s *recurrentStates) startChunks(b *batch) {
 		toBranch := entry.hybrid.branchPoint - int(entry.offset)
 		branchesInChunk := toBranch > 0 && toBranch < int(entry.tokens) && toBranch%grid == 0
 		laterChunkSaves := entry.seqLen()-entry.kvLen >= grid
-		if branchesInChunk && laterChunkSaves {
+		if branchesInChunk && (laterChunkSaves || s.cachesEachChunk) {
 			entry.hybrid.savedPosition = entry.hybrid.branchPoint
 		}
 	}
@@ -136,8 +139,9 @@ func (s *recurrentStates) trackDecodes(req *request, n int) {
 	}
 }
 
-// cacheTokens inserts the tokens of req up to its saved state, which without a buffer is its current state. It does so
-// only when req has ended (final), at its branching point, or before a hand-off (hybrid_cache_checkpoints_level 2).
+// cacheTokens inserts the tokens of req up to its saved state, which without a buffer is its current state. SGLang 0.5
+// does so after each chunk too, but 1.0 only when req has ended (final), at its branching point, or before a hand-off
+// (hybrid_cache_checkpoints_level 2).
 func (s *recurrentStates) cacheTokens(req *request, tokens, pass int, final bool) {
 	saved := req.hybrid.savedPosition
 	if !s.hasBuffer() {
@@ -148,7 +152,7 @@ func (s *recurrentStates) cacheTokens(req *request, tokens, pass int, final bool
 	switch {
 	case final:
 		s.cache.insert(req, max(saved, req.claim.Shared()), pass)
-	case saved > 0 && (saved == req.hybrid.branchPoint || beforeHandoff):
+	case saved > 0 && (s.cachesEachChunk || saved == req.hybrid.branchPoint || beforeHandoff):
 		req.hybrid.savedPosition = 0
 		if s.pool.HoldStates(&req.claim, s.statesPerRequest+1) { // the tree takes one state over, so req needs an extra one
 			s.cache.insert(req, saved, pass)

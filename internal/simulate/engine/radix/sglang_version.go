@@ -18,6 +18,11 @@ type versionRules struct {
 	// decodesAgeQueue: a decode pass ages waiting requests by the size of the prefill batch that became
 	// the decode batch (Scheduler.run_batch of 0.5.23).
 	decodesAgeQueue bool
+	// cachesEachChunk: a request with Mamba layers enters the tree after each chunk of its prompt (checkpoint_kv_cache of
+	// 0.5.23).
+	cachesEachChunk bool
+	// keepsEarlierStates: a new Mamba state leaves the others of its path cached (mamba_max_states_per_path of 0.5.23).
+	keepsEarlierStates bool
 
 	priorityPolicies []string // policies that work with priorities
 	unsupportedKeys  []string // settings that only later rule sets have
@@ -32,6 +37,7 @@ var versionByName = map[string]versionRules{
 	},
 	"sglang-0.5": {
 		inputMargin: promptMargin + 1, outputMargin: 2, decodesAgeQueue: true,
+		cachesEachChunk: true, keepsEarlierStates: true,
 		priorityPolicies: []string{"fcfs", "lof"},
 		unsupportedKeys: []string{
 			"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap",
