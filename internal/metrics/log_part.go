@@ -19,6 +19,18 @@ type LogPart struct {
 	WarmUpS float64 `json:"warm_up_s,omitempty"`
 }
 
+// SetPart adds the part of a log to the load, which the summary must have.
+func (s *Summary) SetPart(part *LogPart) {
+	s.Load.Part = part
+	s.updateOverloadFindings()
+}
+
+// beginsBeforePart reports whether a period begins in a warm-up that plays the traffic before the part of a log. l may
+// be nil.
+func (l *Load) beginsBeforePart(p *Period) bool {
+	return l != nil && l.Part != nil && p.FromMs*l.Speedup < 1000*l.Part.WarmUpS
+}
+
 // String names the part, such as "the first 10 min of the log's 24.0 h".
 func (p *LogPart) String() string {
 	log := "the log's " + human.Duration(1000*p.LogS)

@@ -189,7 +189,7 @@ func (s *Simulation) prepareWork(ctx context.Context, t trace.Trace) (err error)
 	if from := s.work.Repeatable().Arrival.FromS; from != nil {
 		s.original.plan = new(*s.original.plan)
 		s.original.plan.Arrival.FromS = from
-		s.original.plan.KeepsColdStart = !spec.WarmsUpBeforePart()
+		s.original.plan.KeepsColdStart = !spec.MeasuresWholePart()
 	}
 
 	// They must also get the same repeats of a short log.

@@ -74,6 +74,12 @@ func (l SearchLengths) ForTrial(t trace.Trace) *config.Base {
 		if l.Kind != LiveLoadSearch { // real servers keep their safeguard
 			b = b.Without(timeLimitKey)
 		}
+
+		// A duration that the user has not given must not bring back the traffic that arrival.from_s skips.
+		skipsStart := work.SkippedMs(cfg.Arrival) > 0 && cfg.Arrival.Profile == nil
+		if skipsStart && lengthsOf(b.Written()).MeasuresWholePart() {
+			b = withLength(b, warmUpKey+".seconds", 0)
+		}
 	}
 	return l.withClientsWarmUp(b, t)
 }

@@ -65,6 +65,9 @@ func TestASearchStatesTheLengthsOfItsTrials(t *testing.T) {
 		"too few for a verdict": {keys: clients + "151", want: "302 tasks, repeats"},
 		"repeats by a scale":    {keys: clients + "100 arrival.scale=2", want: "400 tasks, repeats"},
 
+		"a limit after a start": {keys: "arrival.from_s=60" + tenMinutes, want: "warm-up 0, duration 600"},
+		"a period of the day":   {keys: "arrival.from_s=60 arrival.profile.duration_s=90" + tenMinutes, want: "duration 90"},
+
 		"nothing would be left": {keys: clients + "400"},
 		"one client":            {keys: clients + "1"},
 		"a count":               {keys: clients + "40 limits.requests=500"},

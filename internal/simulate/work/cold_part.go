@@ -21,7 +21,7 @@ func (p *Prepared) ColdPartFindings() (findings metrics.Findings, err error) {
 	}
 
 	warmUp := p.Window.WarmUp
-	if p.mayEndInWarmUp() {
+	if warmUp == nil || p.mayEndInWarmUp() {
 		warmUp = &metrics.WarmUp{}
 	}
 
@@ -35,9 +35,13 @@ func (p *Prepared) ColdPartFindings() (findings metrics.Findings, err error) {
 		return part.prefillRatio(p.Source)
 	})
 	if ratio > maxPrefillRatio {
+		remedy := "give a longer --duration or --window-after"
+		if p.spec.isSlice() {
+			remedy = "to measure only warm caches, give --window-after"
+		}
 		findings.Add("reuse_differs",
-			"Prefixes from before this part of the log are not cached, so its measured requests compute up to %.1f times as many prompt tokens as within the whole log, and the fleet looks slower: give a longer --duration or --window-after.",
-			ratio)
+			"Prefixes from before this part of the log are not cached, so its measured requests compute up to %.1f times as many prompt tokens as within the whole log, and the fleet looks slower: %s.",
+			ratio, remedy)
 	}
 	return findings, err
 }

@@ -24,16 +24,24 @@ func (s *Spec) coldStartS(partS float64) float64 {
 	return fitted.WarmUpS
 }
 
-// WarmsUpBeforePart reports whether the warm-up of arrival.from_s plays the traffic before the part, so that the whole
-// part is measured. A stated warm-up counts from that start, and so does a limit, which earlier traffic would use up.
-func (s *Spec) WarmsUpBeforePart() bool {
+// MeasuresWholePart reports whether the part of a log at arrival.from_s has no warm-up inside it. A stated warm-up counts
+// from that start, and so does a limit, which earlier traffic would use up.
+func (s *Spec) MeasuresWholePart() bool {
 	return !s.KeepsColdStart && s.Window.WarmUp == nil && s.Limits == workload.Limits{}
 }
+
+// warmsUpBeforePart reports whether the traffic before arrival.from_s is sent as a warm-up. A part with a duration is
+// a period of the day, which that traffic has led up to.
+func (s *Spec) warmsUpBeforePart() bool { return s.MeasuresWholePart() && s.hasDuration() }
+
+// isSlice reports whether the rest of a log after arrival.from_s runs as a log of its own would, without a warm-up.
+// Without a duration, the user means to leave out what came before, such as a load test.
+func (s *Spec) isSlice() bool { return s.MeasuresWholePart() && !s.hasDuration() }
 
 // earlyMs returns how much of the log before arrival.from_s is sent as the warm-up.
 func (s *Spec) earlyMs() float64 {
 	warmUp := s.coldStart()
-	if warmUp == nil || !s.WarmsUpBeforePart() {
+	if warmUp == nil || !s.warmsUpBeforePart() {
 		return 0
 	}
 	return min(SkippedMs(s.Arrival), float64(1000**warmUp.Seconds*s.Arrival.Speedup))
@@ -62,10 +70,8 @@ func (p *Prepared) SentArrival() workload.Settings {
 	}
 
 	sent.FromS = new(setting.StartAt(p.spec.sentFromMs() / 1000))
-	if p.spec.hasDuration() {
-		sent.Profile = new(*sent.Profile)
-		sent.Profile.DurationS = new(*sent.Profile.DurationS + *p.Window.WarmUp.Seconds)
-	}
+	sent.Profile = new(*sent.Profile)
+	sent.Profile.DurationS = new(*sent.Profile.DurationS + *p.Window.WarmUp.Seconds)
 	return sent
 }
 
@@ -130,7 +136,7 @@ func (s *Spec) peakStart() (setting.Start, error) {
 	if warmUp := s.Window.WarmUp; warmUp != nil {
 		warmUpS = min(durationS, *cmp.Or(warmUp.Seconds, new(0.0)))
 	}
-	if s.WarmsUpBeforePart() {
+	if s.MeasuresWholePart() {
 		warmUpS = 0
 	}
 
@@ -151,17 +157,17 @@ func (s *Spec) partEndMs() float64 {
 	return min(report.LastMs, traceTimeAtEnd(report, s.Arrival)) - report.FirstMs
 }
 
-// coldStart returns the default warm-up of a part of a log. It is nil if the run begins with the log, so that an early
-// burst counts.
+// coldStart returns the default warm-up of a part of a log. It is nil if the run begins with the log or is a
+// slice of it, so that an early burst counts.
 func (s *Spec) coldStart() *metrics.WarmUp {
 	skippedMs := SkippedMs(s.Arrival)
-	if skippedMs == 0 {
+	if skippedMs == 0 || s.isSlice() {
 		return nil
 	}
 
 	partS := math.Round(s.partEndMs()-skippedMs) / 1000 / s.Arrival.Speedup
 	warmUpS := s.coldStartS(partS)
-	if s.WarmsUpBeforePart() { // the log may begin less than that before the part
+	if s.warmsUpBeforePart() { // the log may begin less than that before the part
 		warmUpS = min(warmUpS, skippedMs/1000/s.Arrival.Speedup)
 	}
 	return &metrics.WarmUp{Seconds: &warmUpS}
@@ -226,14 +232,14 @@ func (p *Prepared) DescribePart(planned *metrics.LogPart, s *metrics.Summary) {
 		part.ToS = min(part.ToS, max(part.FromS, lastSentS))
 		part.AtPeak = false
 	}
-	s.Load.Part = &part
+	s.SetPart(&part)
 }
 
 // fitWarmUpQueue keeps the caution on a queue in the warm-up only for a default warm-up that takes the first
 // requests of a part in the middle of a log. It advises an earlier start, unless a limit could then end the run too early.
 func (s *Spec) fitWarmUpQueue(findings metrics.Findings, planned *metrics.LogPart) metrics.Findings {
 	isWarmUpQueue := func(f metrics.Finding) bool { return f.Code == "warm_up_queue" }
-	if planned == nil || planned.FromS == 0 || s.Window.WarmUp != nil || s.WarmsUpBeforePart() {
+	if planned == nil || planned.FromS == 0 || s.Window.WarmUp != nil || s.MeasuresWholePart() {
 		return slices.DeleteFunc(findings, isWarmUpQueue)
 	}
 

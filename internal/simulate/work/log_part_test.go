@@ -108,16 +108,24 @@ func TestAPartHasItsRequestsAndItsWarmUp(t *testing.T) {
 			part: "the busiest 40 s*from 8m17s", warmUpS: 3, lastSentS: 12, requests: 10},
 		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}}`,
 			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 5, requests: 6},
-		{settings: `{"arrival": {"from_s": 400}}`,
+		{settings: `{"arrival": {"from_s": 400, "profile": {"duration_s": 600}}}`,
 			part: "10 min of the log's", warmUpS: 150, lastSentS: 750, requests: 11},
-		{settings: `{"arrival": {"from_s": 400, "speedup": 0.25}}`,
+		{settings: `{"arrival": {"from_s": 400, "profile": {"duration_s": 2400}, "speedup": 0.25}}`,
 			part: "10 min of the log's", warmUpS: 300, lastSentS: 2700, requests: 11},
 
 		// The log has only 100 s before this part, and its first request is sent too.
-		{settings: `{"arrival": {"from_s": 100}}`,
+		{settings: `{"arrival": {"from_s": 100, "profile": {"duration_s": 900}}}`,
 			part: "15 min of the log's", warmUpS: 100, lastSentS: 1000, requests: 12},
 
+		// Without a duration, nothing earlier is sent, and all the rest is measured.
+		{settings: `{"arrival": {"from_s": 504}}`,
+			part: "of the log's*from 8m24s", lastSentS: 496, requests: 7},
+		{settings: `{"arrival": {"from_s": 100}}`,
+			part: "15 min of the log's", lastSentS: 900, requests: 11},
+
 		// These warm-ups lie inside the part.
+		{settings: `{"arrival": {"from_s": 400}, "KeepsColdStart": true}`,
+			part: "10 min of the log's", warmUpS: 150, lastSentS: 600, requests: 11},
 		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}, "limits": {"requests": 99}}`,
 			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 4, requests: 5},
 		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}, "limits": {"max_sim_time_ms": 9e6}}`,
@@ -209,6 +217,35 @@ func TestOnlyAReplayWhoseRequestsWouldChangeCannotBeResumed(t *testing.T) {
 	} {
 		state := resumeStateOf(t, partFrom(c.storedFrom, c.otherSections), partFrom(c.sentFrom, ""))
 		spec := specWith(t, partFrom(c.given, ""))
+		spec.Trace = log
+
+		resumed, err := state.Continue(spec)
+
+		expect.Equal(t, name+": refused", err != nil, c.isRefused)
+		expect.Equal(t, name+": measured as it began", resumed.KeepsColdStart, c.keepsColdStart)
+	}
+}
+
+// The log has a request each second from 500 to 509 s.
+func TestAReplayOfALogsRestIsResumedUnlessItSentEarlierRequests(t *testing.T) {
+	log := logOf(requestBurst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9})
+	const warmUp = `, "metrics": {"warm_up": {"seconds": 100}}`
+	restFrom := func(from, otherSections string) string {
+		return `{"arrival": {"from_s": ` + from + `}` + otherSections + `}`
+	}
+
+	for name, c := range map[string]struct {
+		from, sent                string
+		isRefused, keepsColdStart bool
+	}{
+		"a slice":                  {from: "504", sent: restFrom("504", "")},
+		"a warm-up inside it":      {from: "504", sent: restFrom("504", warmUp), keepsColdStart: true},
+		"a warm-up before it":      {from: "504", sent: restFrom("404", warmUp), isRefused: true},
+		"a warm-up from the start": {from: "100", sent: restFrom("0", warmUp), isRefused: true},
+		"a silent warm-up":         {from: "400", sent: restFrom("300", warmUp)},
+	} {
+		state := resumeStateOf(t, restFrom(c.from, ""), c.sent)
+		spec := specWith(t, restFrom(c.from, ""))
 		spec.Trace = log
 
 		resumed, err := state.Continue(spec)

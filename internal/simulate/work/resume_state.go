@@ -32,7 +32,8 @@ type storedReplay struct {
 	dir          string
 	workloadJSON string // its [Sections]
 	hasWarmUp    bool
-	startsAtPart bool // it has a part of a log, and sent nothing before that
+	startsAtPart bool    // it has a part of a log, and sent nothing before that
+	sentFromS    float64 // the time of the log at which it began to send
 }
 
 // specOn returns the work that the replay was asked for, on a trace. ok is false if the stored sections are damaged.
@@ -64,11 +65,13 @@ func FindResumeState(dirs ...string) (first *ResumeState, err error) {
 		first = cmp.Or(first, state)
 
 		askedFrom := info.Get("live.workload.arrival.from_s")
+		sentFromS := info.Get("config.arrival.from_s").Num
 		first.replays = append(first.replays, storedReplay{
 			dir:          dir,
 			workloadJSON: info.Get("live.workload").Raw,
 			hasWarmUp:    info.Get("config.metrics.warm_up").IsObject(),
-			startsAtPart: askedFrom.Exists() && askedFrom.Num == info.Get("config.arrival.from_s").Num,
+			startsAtPart: askedFrom.Exists() && askedFrom.Num == sentFromS,
+			sentFromS:    sentFromS,
 		})
 	}
 	return first, nil
@@ -145,7 +148,12 @@ func (r *ResumeState) Continue(spec Spec) (Spec, error) {
 		case !ok:
 		case !replay.hasWarmUp && asked.CommonStartWarmUp() != nil:
 			keepsColdStart = true
-		case replay.startsAtPart && asked.WarmsUpBeforePart() && spec.WarmsUpBeforePart():
+		case SkippedMs(asked.Arrival) > 0 && asked.isSlice() && spec.isSlice():
+			if err := replay.checkSameSlice(asked); err != nil {
+				return spec, err
+			}
+			keepsColdStart = keepsColdStart || (replay.startsAtPart && replay.hasWarmUp)
+		case replay.startsAtPart && asked.warmsUpBeforePart() && spec.warmsUpBeforePart():
 			isMoved, err := replay.checkSamePart(asked, spec.Arrival.FromS)
 			if err != nil {
 				return spec, err
@@ -177,6 +185,17 @@ func (r *storedReplay) checkSamePart(asked Spec, from *setting.Start) (isMoved b
 		return false, cannotResumeError(r.dir, "it sent no warm-up before its part of the log, and this version would send other requests")
 	}
 	return today.earlyMs() > 0 || SkippedMs(today.Arrival) != SkippedMs(began.Arrival), nil
+}
+
+// checkSameSlice refuses a replay of the rest of a log that has sent earlier requests as its warm-up, as 0.19.0 did.
+func (r *storedReplay) checkSameSlice(asked Spec) error {
+	began := asked
+	began.Arrival.FromS = new(setting.StartAt(r.sentFromS))
+
+	if began.Selected().Report().Tasks != asked.Selected().Report().Tasks {
+		return cannotResumeError(r.dir, "it sent the traffic before --from as a warm-up, and this version would leave that out")
+	}
+	return nil
 }
 
 // ThinkSpreadFor returns the spread of the think times of users who repeat a trace. requested is the user's setting, or
