@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
@@ -92,6 +93,14 @@ func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 		return a.Name == tasks.TodaysHits
 	})
 	return isLowerBound && slices.ContainsFunc(p.Pools, func(pool Pool) bool { return pool.SeeksHits() })
+}
+
+// overlapsTurns reports whether several clients play a log whose turns could hit the cache. Each row is a task of its
+// own, so a turn may start before the one that it continues has ended.
+func (p *Plan) overlapsTurns(t trace.Trace) bool {
+	hasClients := !work.IsOpenLoop(p.Arrival) && p.Arrival.Users == nil && optional.Or(p.Arrival.Concurrency, 0) > 1
+	hasCache := p.anyPool(func(pool *Pool) bool { return pool.Engine.EnablePrefixCaching })
+	return hasClients && hasCache && t.Report().HasSessions && !LengthsOnly(t)
 }
 
 // traceFindings adds the assumptions of the trace's reader, and the settings that have no effect on this trace.

@@ -106,6 +106,8 @@ func (s *service) buildResult(
 		summary.TraceFilled = t.Report().Filled
 		summary.NotRead = t.Report().NotRead
 		summary.KnowsPrefixes = !LengthsOnly(t)
+		summary.LoggedReuse = t.Report().LoggedHitRatio
+		summary.TurnsMayOverlap = plan.overlapsTurns(t)
 	}
 
 	// Error ranges exist only for a trace on pools that all use the calibrated roofline, without LoRA adapters.

@@ -313,7 +313,9 @@ type Report struct {
 	// OutOfOrder counts rows with an earlier time than the previous row, unless both belong to the
 	// same task.
 	OutOfOrder int
-	Notes      []string // remarks a user should see, one line each
+	// ClockRestarts counts the rows at which the times of a file start again; see [restartDetector].
+	ClockRestarts int      `json:"-"`
+	Notes         []string // remarks a user should see, one line each
 	// Minor holds the Notes that affect no result. OnArrivals holds the Notes that matter only if tasks start at their
 	// recorded times.
 	Minor, OnArrivals []string
@@ -352,6 +354,10 @@ type Report struct {
 	callsWithoutPriority, callsWithPriority int
 	// reportedTokens sums the prompts for which the server reported its cache hits, and cachedTokens sums those hits.
 	cachedTokens, reportedTokens int64
+	// LoggedHitRatio is the fraction of a request log's prompt tokens that its rows state as cached, or 0.
+	LoggedHitRatio float64 `json:"-"`
+	// HasSessions is set if several rows of a request log name the same session.
+	HasSessions bool `json:"-"`
 	// GapsMs holds the recorded times between two tokens of all calls, if the format has them.
 	GapsMs []float64
 	// Failed holds the requests that failed without any output, if their starts are known. They count as SLO misses of

@@ -107,6 +107,7 @@ func (t *rowTrace[R]) fillHeaderAndReport(pass *validationPass[R], counter *task
 	t.report.Rows = pass.numRows
 	t.report.LeftOut = pass.leftOut
 	t.report.OutOfOrder = pass.outOfOrder
+	t.report.ClockRestarts = pass.clockRestarts
 	for _, in := range t.inputs {
 		t.report.Files = append(t.report.Files, File{
 			Path:   in.Path(),

@@ -14,11 +14,12 @@ import (
 // validationPass is the first pass over a trace. It reads every row once, sequentially.
 type validationPass[R any] struct {
 	*taskCounter[R]
-	numRows    int // rows read
-	leftOut    []LeftOut
-	outOfOrder int
-	rowFaults  Refusal
-	task       Task // most recently built
+	numRows       int // rows read
+	leftOut       []LeftOut
+	outOfOrder    int
+	clockRestarts int
+	rowFaults     Refusal
+	task          Task // most recently built
 
 	seenTasks map[uint64]struct{} // hashed ids of the tasks seen
 	scattered bool                // some task's rows are not contiguous
@@ -73,10 +74,12 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 
 	walker.checksum, in.firstMs = in.checksum, math.Inf(1)
 	lastRowMs, lastReleaseMs := math.Inf(-1), math.Inf(-1)
+	var restarts restartDetector
 	for {
 		group, err := walker.nextGroup()
 		if err == io.EOF {
 			in.setDigest(digestText(sum))
+			p.clockRestarts += restarts.numRestarts()
 			return nil
 		}
 		if err != nil {
@@ -95,6 +98,9 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 		if releaseMs, ok := p.validateTask(walker); ok {
 			p.unsorted = p.unsorted || releaseMs < lastReleaseMs
 			lastReleaseMs, in.firstMs = releaseMs, min(in.firstMs, releaseMs)
+			if !math.IsNaN(group.label.TimeMs) {
+				restarts.add(group.label.TimeMs, recordedEndMs(&p.task))
+			}
 		}
 	}
 }

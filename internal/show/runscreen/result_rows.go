@@ -38,10 +38,11 @@ func (v summaryView) resultRows() (rows [][2]string) {
 	if s.ReplayedReuse != nil {
 		reuse += " and " + formatPercent(*s.ReplayedReuse) + " % here for the calls whose hits were recorded"
 	}
+	reuse += describeLoggedReuse(s)
 
 	// A brief table omits a hit rate of 0 if the traffic was generated without anything to hit.
 	mayHit := s.KnowsPrefixes && (s.Load.Assumed == nil || s.Load.Assumed.Cached > 0)
-	if !v.brief || s.FirstReuse > 0 || s.RecordedReuse != nil || mayHit {
+	if !v.brief || s.FirstReuse > 0 || s.RecordedReuse != nil || s.LoggedReuse > 0 || mayHit {
 		rows = append(rows, [2]string{"prefix cache", reuse})
 	}
 
@@ -60,6 +61,23 @@ func (v summaryView) resultRows() (rows [][2]string) {
 		rows = append(rows, [2]string{"preemptions", preemptionLine(s)})
 	}
 	return slices.Concat(rows, fleetRows(s), engineRows(s))
+}
+
+// describeLoggedReuse continues the simulated hit rate with that of the log, if it states one.
+func describeLoggedReuse(s *metrics.Summary) string {
+	const maxShortfall = 0.1
+	if s.LoggedReuse == 0 {
+		return ""
+	}
+
+	text := "; " + formatPercent(s.LoggedReuse) + " % in the whole log"
+	if s.TurnsMayOverlap && s.LoggedReuse-s.FirstReuse > maxShortfall {
+		numClients := math.Round(float64(*s.Load.Concurrency) / s.Load.Scale) // before --scale, which users get too
+		text += fmt.Sprintf(
+			". Under --concurrency, the turns of a session do not wait for each other. To make them wait, replace it by --users %.0f --think none.",
+			numClients)
+	}
+	return text
 }
 
 // accountingLine formats the request counts by outcome.

@@ -285,3 +285,24 @@ func TestAProfileNamesItsOvertimeAndItsShortenedPauses(t *testing.T) {
 	profile.GlobalShifts.Count = 2
 	expect.Same(t, "stretched", describeProfile(profile), line+"; 2.000 s were added for tasks to end; the limit on think times shortened 3 pauses")
 }
+
+func TestTheLoggedHitRateStandsBesideTheSimulatedOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		simulated                  float64
+		turnsMayOverlap, hasAdvice bool
+	}{
+		"eleven points lower":   {simulated: 0.64, turnsMayOverlap: true, hasAdvice: true},
+		"nine points lower":     {simulated: 0.66, turnsMayOverlap: true},
+		"lower for other cause": {simulated: 0},
+	} {
+		s := summaryOfTenRequests()
+		s.Load = &metrics.Load{Scale: 2, Speedup: 1, Concurrency: new(16)}
+		s.FirstReuse, s.LoggedReuse = c.simulated, 0.75
+		s.TurnsMayOverlap = c.turnsMayOverlap
+
+		screen := unwrappedScreen(t, s, false)
+
+		expect.Says(t, name, screen, "of input tokens; 75.0 % in the whole log")
+		expect.Equal(t, name+": advice", strings.Contains(screen, "--users 8 --think none"), c.hasAdvice)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/internal/trace/tasks"
 )
 
 // Describe reports how the files were read, and corrects the assumptions of [logFormat.open].
@@ -83,6 +84,9 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 	format.filler.numLackingCounts = r.stats.numLackingCounts
 	format.filler.arrivalSpread = format.chooseSpreading(r.stats.ticks, report)
 	format.filler.sharingRules, err = r.stats.chooseSharing(&format.options, report)
+	report.HasSessions = len(format.filler.turnsBySession) > 0
+	report.LoggedHitRatio = r.stats.hitRatio(report)
+	format.noteClockRestarts(report)
 	if format.tokensPerBlockID > 0 {
 		r.describeBlockIDs(header, report)
 	}
@@ -167,6 +171,22 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 		addNote(report, nil, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands",
 			f.roleColumnName(roleArrival), f.ambiguousNumber))
 	}
+}
+
+// noteClockRestarts warns of a log that may hold several loads, one after another. Its rows are still sorted by time,
+// because the joined logs of several servers look the same. A log with sessions may be sorted by them.
+func (f *logFormat) noteClockRestarts(report *trace.Report) {
+	countsFromZero := f.reading().Origin == "0" && !f.hasMixedClocks
+	if report.ClockRestarts == 0 || !countsFromZero || report.HasSessions {
+		return
+	}
+
+	report.AddNote(trace.Note{
+		Code: tasks.ClockRestarts,
+		Text: "its clock starts again at " + human.Counted(report.ClockRestarts, "row") +
+			", and the parts were read as running at the same time; loads that ran one after another need a file each",
+		OnArrivals: true,
+	})
 }
 
 // plausibleSeconds reports whether times that were read as seconds can hardly be in another unit. The rate must be

@@ -55,7 +55,7 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 	}
 
 	isGuess := options.fillsGaps() && options.Sharing == ""
-	hitRate := human.Percent(float64(s.cachedTokens) / float64(report.InputTokens))
+	hitRate := human.Percent(s.hitRatio(report))
 	switch {
 	case rules.sharingSource == SharingLogged && rules.sharedPrefixTokens > 0:
 		message := usererr.Conflict(usererr.This, "a log that has cached tokens").
@@ -101,6 +101,11 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 		addNote(report, &report.Minor, note)
 	}
 	return rules, nil
+}
+
+// hitRatio returns the value of [trace.Report].LoggedHitRatio.
+func (s *logStats) hitRatio(report *trace.Report) float64 {
+	return float64(s.cachedTokens) / float64(max(1, report.InputTokens))
 }
 
 // limitHits sets the rules for the hits that no session explains.

@@ -78,6 +78,9 @@ const NeverBegun = "cut off before its first token"
 // StampedAtEnd is the code of the note on a log whose arrival times seem to be completion times.
 const StampedAtEnd = "stamped_at_end"
 
+// ClockRestarts is the code of the note on a log whose parts each count their times from 0.
+const ClockRestarts = "clock_restarts"
+
 // SeveralModels is the code of the note on a log whose rows name several models.
 const SeveralModels = "several_models"
 

@@ -83,7 +83,7 @@ func explainSource(source *measurement.Source, dir string, opts explain.Options,
 	if err != nil {
 		return nil, err
 	}
-	diagnosis.Text = human.Join(" ", diagnosis.Text, breaks.Brief())
+	diagnosis.Text = human.Join(" ", clockCaveat(source.Trace), diagnosis.Text, breaks.Brief())
 	return &Log{Diagnosis: diagnosis, Text: diagnosis.Text, Findings: diagnosis.Findings}, nil
 }
 

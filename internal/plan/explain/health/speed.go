@@ -22,6 +22,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/plan/fit"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/trace"
+	"github.com/reprise-sim/reprise/internal/trace/tasks"
 )
 
 // Speed is the answer to "is this server as fast as it should be?".
@@ -49,7 +51,7 @@ func OfSpeed(
 		return nil, err
 	}
 
-	speed := &Speed{Text: human.Join(" ", speedVerdict(check), linkCaveat(check)), Check: check}
+	speed := &Speed{Text: human.Join(" ", clockCaveatOf(check), speedVerdict(check), linkCaveat(check)), Check: check}
 
 	// Find a simulation that behaves like the measurement, and diagnose that in its place.
 	speed.likeness, err = check.Likeness(ctx)
@@ -107,6 +109,24 @@ func verdictOn(speed *fit.Speed) string {
 		return "Fast"
 	}
 	return "Normal"
+}
+
+// clockCaveat returns the sentences that must precede a verdict on a log whose clock restarts, and otherwise "". log may
+// be nil.
+func clockCaveat(log trace.Trace) string {
+	if log == nil || !tasks.HasNote(log, tasks.ClockRestarts) {
+		return ""
+	}
+	return "The log's clock restarts, so this answer holds only if its parts ran at the same time. " +
+		"If they ran one after another, give each its own file."
+}
+
+// clockCaveatOf is [clockCaveat] for any of the logs of a check.
+func clockCaveatOf(check *fit.Check) (caveat string) {
+	for _, speed := range check.Loads {
+		caveat = cmp.Or(caveat, clockCaveat(speed.Load.Source))
+	}
+	return caveat
 }
 
 // linkCaveat returns the assumed link if it may be why a measurement is not as expected, and otherwise "".

@@ -1,0 +1,78 @@
+package sheet
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/trace/tasks"
+)
+
+type loggedTimes struct{ startMs, endMs int64 }
+
+// timesOfClients returns the requests of a closed loop by their starts. Each takes 1 to 10 s.
+func timesOfClients(random *rand.Rand, numClients, numRounds int) (rows []loggedTimes) {
+	for range numClients {
+		var nowMs int64
+		for range numRounds {
+			endMs := nowMs + 1000 + random.Int64N(9000)
+			rows = append(rows, loggedTimes{startMs: nowMs, endMs: endMs})
+			nowMs = endMs
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b loggedTimes) int { return cmp.Compare(a.startMs, b.startMs) })
+	return rows
+}
+
+func sortedByEnds(rows []loggedTimes) []loggedTimes {
+	return slices.SortedFunc(slices.Values(rows), func(a, b loggedTimes) int { return cmp.Compare(a.endMs, b.endMs) })
+}
+
+func TestOnlyAClockThatStartsAgainGetsACaution(t *testing.T) {
+	for seed := range uint64(10) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		one, four, many := timesOfClients(random, 1, 20), timesOfClients(random, 4, 20), timesOfClients(random, 64, 3)
+		ladder := slices.Concat(one, four, many)
+		shuffled, newestFirst := slices.Clone(four), slices.Clone(four)
+		random.Shuffle(len(shuffled), func(i, k int) { shuffled[i], shuffled[k] = shuffled[k], shuffled[i] })
+		slices.Reverse(newestFirst)
+
+		for name, c := range map[string]struct {
+			rows                    []loggedTimes
+			clock                   clockStyle // default: seconds from 0
+			hasSessions, hasCaution bool
+		}{
+			"loads in a row":           {rows: ladder, hasCaution: true},
+			"each sorted by its ends":  {rows: slices.Concat(sortedByEnds(four), sortedByEnds(many)), hasCaution: true},
+			"one load":                 {rows: many},
+			"in the order of its ends": {rows: sortedByEnds(many)},
+			"shuffled":                 {rows: shuffled},
+			"newest first":             {rows: newestFirst},
+			"dates":                    {rows: ladder, clock: asDate},
+			"Unix times":               {rows: ladder, clock: inUnixSeconds},
+			"sessions":                 {rows: ladder, hasSessions: true},
+		} {
+			var text strings.Builder
+			text.WriteString("send_time,latency_ms,input_tokens,output_tokens,session_id\n")
+			for i, row := range c.rows {
+				start, session := fromZero(row.startMs), i
+				if c.clock != nil {
+					start = c.clock(row.startMs)
+				}
+				if c.hasSessions {
+					session = i / 20
+				}
+				fmt.Fprintf(&text, "%s,%d,%d,100,s%d\n", start, row.endMs-row.startMs, 300+i, session)
+			}
+
+			log, err := openCSVTexts(t, text.String())
+
+			expect.NoError(t, err)
+			expect.Equal(t, fmt.Sprint(name, " with the seed ", seed), tasks.HasNote(log, tasks.ClockRestarts), c.hasCaution)
+		}
+	}
+}
