@@ -76,3 +76,17 @@ func TestOnlyAClockThatStartsAgainGetsACaution(t *testing.T) {
 		}
 	}
 }
+
+func TestTheJoinedLogsOfPodsRunAtOnceWithTheirMeasuredTimes(t *testing.T) {
+	// Each of three pods has a request every second, from 0 to 19 s.
+	text := "send_time_s,latency_ms,input_tokens,output_tokens\n" + generateLines(60, func(i int) string {
+		return fmt.Sprintf("%d.%d,2000,%d,100", i%20, i/20, 300+i)
+	})
+
+	log, err := openCSVTexts(t, text)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "restarts", log.Report().ClockRestarts, 2)
+	expect.Equal(t, "the last arrival", log.Report().LastMs, 19_200.0)
+	expect.Equal(t, "measured requests", log.Report().Measured, 60)
+}
