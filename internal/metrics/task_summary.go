@@ -202,13 +202,16 @@ func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings F
 			"The drain timed out with %s still in the service, which can slow a later run. Allow a longer drain.",
 			human.Counted(*p.Unsettled, "request"))
 	}
-	if s.Windowed && s.Measured < minSampleTasks {
+	if s.IsSmallSample() {
 		findings.Add("few_tasks",
 			"The measurement window holds %s, fewer than %d, so its figures are a small sample. Measure for longer.",
 			human.Counted(s.Measured, "completed "+human.Task(s.Calls == s.Measured)), minSampleTasks)
 	}
 	return findings
 }
+
+// IsSmallSample reports whether the window holds so few completed tasks that the run gets the finding few_tasks.
+func (s *TaskSummary) IsSmallSample() bool { return s.Windowed && s.Measured < minSampleTasks }
 
 func (s *TaskSummary) longerRunRemedy() string {
 	switch {

@@ -38,3 +38,29 @@ func TestTheAdvisedDurationDoesNotRestOnAFewEarlyEnds(t *testing.T) {
 		expect.Says(t, name, findings[0].Text, c.want)
 	}
 }
+
+// In each window, Little's law gives three times the measured mean of 20 s.
+func TestAFewSingleRequestsAreNoSignOfAnUnsteadyLoop(t *testing.T) {
+	for name, test := range map[string]struct {
+		numInWindow  int64
+		callsPerTask int
+		isVoid       bool
+	}{
+		"two requests":      {numInWindow: 2, callsPerTask: 1},
+		"twenty requests":   {numInWindow: 20, callsPerTask: 1, isVoid: true},
+		"two conversations": {numInWindow: 2, callsPerTask: 3, isVoid: true},
+	} {
+		played := &tasks.Derived{Counts: trace.Report{Tasks: 1000, Calls: 1000 * test.callsPerTask}}
+		meter := loadMeter{driver: &Driver{trace: played, profile: &profileState{}, startPolicy: &slotPool{}}}
+		meter.driver.profile.CutOffMs = 60_000 * float64(test.numInWindow)
+
+		ended := &metrics.TaskSummary{Windowed: true, EndMs: meter.driver.profile.CutOffMs}
+		ended.Measured = test.numInWindow
+		ended.Completed = test.numInWindow
+		ended.Makespan.Mean = 20_000
+
+		findings := meter.checkProfile(1, &metrics.Summary{Tasks: ended})
+
+		expect.Equal(t, name, findings.Has("not_steady"), test.isVoid)
+	}
+}
