@@ -36,6 +36,9 @@ type CutOffCall struct {
 	Class            string
 }
 
+// TTFTMs is NaN without a token.
+func (c CutOffCall) TTFTMs() float64 { return c.FirstMs - c.ArrivalMs }
+
 // AsCutOff returns the row as a call that the planned end of the run has stopped.
 func (r *Row) AsCutOff() CutOffCall {
 	return CutOffCall{
@@ -93,6 +96,12 @@ func (rule *CutOffRule) IsOverdue(call CutOffCall) bool {
 	withoutLimits := *rule
 	withoutLimits.SLA = nil
 	return rule.Loses(call) && !withoutLimits.Loses(call)
+}
+
+// KeepsTTFT reports whether a lost call counts with its own TTFT in the percentiles, because it had its first token. Its
+// TPOT and its E2E latency are infinite, and so is the TTFT of a call that was still waiting.
+func (rule *CutOffRule) KeepsTTFT(call CutOffCall) bool {
+	return !math.IsNaN(call.FirstMs) && rule.Loses(call) && !rule.IsOverdue(call)
 }
 
 // starvedThroughWindow reports whether a call has waited longer for its first token than the window lasts. No window of

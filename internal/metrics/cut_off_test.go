@@ -83,3 +83,37 @@ func TestAnE2ELimitLeavesTheOtherLatenciesAlone(t *testing.T) {
 	expect.Equal(t, "p99 TPOT with failures", summary.Elapsed.TPOT[p99], 1600)
 	expect.Equal(t, "p99 E2E with failures", summary.Elapsed.E2E[p99], math.Inf(1))
 }
+
+// One call completes after 0.3 s, with a TTFT of 0.2 s. The other has taken longer when the run ends.
+func TestACallThatIsCutOffAfterItsFirstTokenKeepsItsTTFT(t *testing.T) {
+	sla := &SLA{Objectives: &[]Objective{
+		{Metric: "ttft", Statistic: "p99", LimitMs: 500},
+		{Metric: "tpot", Statistic: "p99", LimitMs: 5000},
+		{Metric: "e2e", Statistic: "p99", LimitMs: 5000},
+	}}
+
+	for name, test := range map[string]struct {
+		tokensMs []float64
+		ttftMs   float64
+	}{
+		"an early token": {tokensMs: []float64{1900, 2900}, ttftMs: 400},
+		"a late token":   {tokensMs: []float64{2100, 2900}, ttftMs: 600},
+		"no token":       {ttftMs: math.Inf(1)},
+	} {
+		summary := summarizeInWindow(t, windowAfter(1.0, 2.0), sla, nil,
+			requestSpec{arrival: 1100, tokens: []float64{1300, 1400}},
+			requestSpec{arrival: 1500, tokens: test.tokensMs, end: 3000, status: Unfinished, reason: TimeCap})
+
+		const p99 = len(PercentileLevels) - 1
+		expect.Equal(t, name+": lost calls", summary.Measured.Lost, 1)
+		expect.Equal(t, name+": TTFT", summary.Elapsed.TTFT[p99], test.ttftMs)
+		expect.Equal(t, name+": TPOT", summary.Elapsed.TPOT[p99], math.Inf(1))
+		expect.Equal(t, name+": E2E", summary.Elapsed.E2E[p99], math.Inf(1))
+		for _, result := range summary.Objectives {
+			expect.Equal(t, name+": "+result.Name(), result.Missed(), result.Metric != "ttft" || test.ttftMs > 500)
+		}
+		if test.tokensMs != nil {
+			expect.Equal(t, name+": the objective's value", *summary.Objectives[0].ValueMs, test.ttftMs)
+		}
+	}
+}

@@ -74,13 +74,21 @@ func (m measuredSamples) checkMetric(o Objective, metric int, d *Distribution) (
 	if numCompleted > 0 && m.counts.outputTokens <= numCompleted {
 		costs.MaxOutputTokens = 1
 	}
+
+	var ofLostMs []float64
 	if !o.LimitsGaps() {
+		ofLostMs = m.counts.timesOfLostMs(metric)
 		costs.NumLost = m.counts.numInfinitelySlow(metric)
-		costs.NumRequests = numCompleted + costs.NumLost
+		costs.NumRequests = numCompleted + int64(len(ofLostMs)) + costs.NumLost
 		costs.NumUntimed = m.counts.untimed.Of(o)
 	}
 
 	var columns []*column.Column
+	if ofLostMs != nil && !o.IsMean() {
+		columns = append(columns, column.Of(ofLostMs))
+		costs.AddSamples(ofLostMs, 1)
+		d = nil
+	}
 	for _, g := range m.groups {
 		samples := g.gaps
 		if !o.LimitsGaps() {
@@ -96,7 +104,8 @@ func (m measuredSamples) checkMetric(o Objective, metric int, d *Distribution) (
 	return costs.Result(m.class, valueMs), err
 }
 
-// exactValueMs returns the statistic of the samples in the columns, whose distribution is d, or NaN.
+// exactValueMs returns the statistic of the samples in the columns, or NaN. d is their distribution, which may be nil for
+// a percentile of a request metric.
 func exactValueMs(costs *objectiveCosts, d *Distribution, columns []*column.Column) (float64, error) {
 	if costs.IsMean() {
 		return d.Mean * Ratio(float64(d.N), float64(costs.NumTimed)), nil
@@ -105,11 +114,14 @@ func exactValueMs(costs *objectiveCosts, d *Distribution, columns []*column.Colu
 		return math.NaN(), nil
 	}
 
-	numZeroGaps := d.N - costs.NumTimed
-	rank := numZeroGaps + costs.Rank()
-	if ms, known := d.valuesByRank()[rank]; known {
-		return ms, nil
+	rank := costs.Rank()
+	if d != nil {
+		rank += d.N - costs.NumTimed // the gaps of zero
+		if ms, known := d.valuesByRank()[rank]; known {
+			return ms, nil
+		}
 	}
+
 	values, err := column.AtRanks([]int64{rank}, columns...)
 	if err != nil {
 		return 0, err

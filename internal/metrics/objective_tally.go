@@ -131,6 +131,20 @@ func (t *ObjectiveTally) AddOverdue(class string, n int64) {
 	}
 }
 
+// AddLostWithTTFT counts a lost request for which [CutOffRule.KeepsTTFT] holds.
+func (t *ObjectiveTally) AddLostWithTTFT(class string, ttftMs float64) {
+	list := t.costsOfClass(class)
+	for i := range list {
+		costs := &list[i]
+		costs.NumRequests++
+		if costs.Metric != "ttft" {
+			costs.NumLost++
+		} else if !costs.IsMean() {
+			costs.addSample(ttftMs)
+		}
+	}
+}
+
 // AddGaps counts each of the gaps weight times.
 func (t *ObjectiveTally) AddGaps(gapsMs []float64, weight int64) {
 	list := t.costsOfGaps()

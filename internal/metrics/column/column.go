@@ -28,6 +28,13 @@ type spilledPage struct {
 // New returns an empty column.
 func New(s *Spill) *Column { return &Column{spill: s} }
 
+// Of returns a column of a few samples, which stays in memory.
+func Of(values []float64) *Column {
+	c := New(&Spill{pageLen: max(PageLen, len(values)+1)})
+	_ = c.AddEqual(values, 1) // no page is written
+	return c
+}
+
 // Len returns the total weight of the samples.
 func (c *Column) Len() int64 { return c.totalWeight }
 

@@ -151,6 +151,16 @@ func TestLostCallsCountInAPercentileWithOrWithoutARow(t *testing.T) {
 	}
 }
 
+func TestARequestThatTheEndCutOffKeepsItsTTFT(t *testing.T) {
+	const summary = `"tasks":{"profile":{"cut_off_ms":100}},"measured":{"calls":4,"lost":3}`
+	r := comparedRunOf(runFromRows(t, "", summary, "status,reason,arrival_ms,end_ms,ttft_ms,e2e_ms",
+		"completed,,0,20,5,20", "unfinished,time_cap,10,100,7,90", "unfinished,time_cap,20,100,,80", "failed,stalled,30,100,9,70"))
+
+	expect.Same(t, "TTFT", r.latencies(TTFT, inf), "[5 7 +Inf +Inf]")
+	expect.Same(t, "E2E", r.latencies(E2E, inf), "[20 +Inf +Inf +Inf]")
+	expect.Same(t, "without failures", r.latencies(TTFT, math.NaN()), "[5 NaN NaN NaN]")
+}
+
 func TestATaskThatTheEndCutOffHasNoMakespan(t *testing.T) {
 	const profile = `"tasks":{"profile":{"cut_off_ms":100}},`
 	for _, c := range []struct{ summary, want string }{

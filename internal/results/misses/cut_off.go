@@ -18,8 +18,8 @@ func (c *cutOffCalls) add(row *metrics.Row) {
 }
 
 // restateCutOff corrects the summary's lost calls for the target. They were counted under the run's own SLO, whose E2E
-// limit decides about some of the calls that the planned end has cut off. It also sets numLostByStop and
-// numOverdueByClass.
+// limit decides about some of the calls that the planned end has cut off. It also sets numLostByStop,
+// numOverdueByClass and keptTTFTsMsByClass.
 func (r *Run) restateCutOff(cutOff *cutOffCalls) {
 	summary := &r.Summary
 	var ownSLO *metrics.SLA
@@ -30,6 +30,7 @@ func (r *Run) restateCutOff(cutOff *cutOffCalls) {
 	restated := summary.CutOffRule(cutOff.slowest, r.Target)
 
 	r.numOverdueByClass = map[string]int64{}
+	r.keptTTFTsMsByClass = map[string][]float64{}
 	for _, call := range cutOff.calls {
 		hasPlannedEnd := call.EndMs >= stored.LoadEndMs // any other limit is a deadline, and loses every open call
 		if !hasPlannedEnd || restated.Loses(call) {
@@ -37,6 +38,9 @@ func (r *Run) restateCutOff(cutOff *cutOffCalls) {
 		}
 		if hasPlannedEnd && restated.IsOverdue(call) {
 			r.numOverdueByClass[call.Class]++
+		}
+		if hasPlannedEnd && restated.KeepsTTFT(call) {
+			r.keptTTFTsMsByClass[call.Class] = append(r.keptTTFTsMsByClass[call.Class], call.TTFTMs())
 		}
 
 		switch {

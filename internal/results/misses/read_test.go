@@ -233,6 +233,28 @@ func TestACallOverItsE2ELimitMissesNoObjectiveOnTTFT(t *testing.T) {
 	}
 }
 
+// The cut-off call has taken longer than the completed one, so it is lost under any SLO.
+func TestACallThatWasCutOffAfterItsFirstTokenKeepsItsTTFT(t *testing.T) {
+	cutOff := metrics.Row{
+		Status: metrics.Unfinished, Reason: metrics.TimeCap, Bucket: -1,
+		ArrivalMs: 1500, FirstMs: 1600, LastMs: 3000, EndMs: 3000, InputTokens: 10, OutputTokens: 3,
+	}
+	summary := metrics.Summary{Tasks: &metrics.TaskSummary{Profile: &metrics.Profile{CutOffMs: 3000}}}
+	summary.Measured = metrics.Measurement{Windowed: true, StartMs: 1000, EndMs: 3000, Calls: 2, Lost: 1}
+	target := &metrics.SLA{Objectives: &[]metrics.Objective{
+		{Metric: "ttft", Statistic: "p99", LimitMs: 5000},
+		{Metric: "e2e", Statistic: "p99", LimitMs: 5000},
+	}}
+
+	run, err := Read(writeRunDir(t, rundir.Info{}, summary, completedRow(1100, 500), cutOff), target)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "objectives", len(run.Summary.Objectives), 2)
+	for _, result := range run.Summary.Objectives {
+		expect.Equal(t, result.Name(), result.Missed(), result.Metric == "e2e")
+	}
+}
+
 // The time limit has spared the 99 calls that were not due yet, and has lost one that was over its E2E limit.
 func TestACutOffCallIsNotSaidToBeUnsent(t *testing.T) {
 	cutOff := metrics.Row{

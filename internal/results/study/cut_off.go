@@ -48,8 +48,13 @@ func (t *Trial) passesWithout(excused CutOff, target *Target) bool {
 			return false
 		}
 
+		numExcused := excused.Calls
+		if result.Metric == "ttft" && t.CutOff != nil { // those calls have met this limit
+			numExcused -= t.CutOff.Calls
+		}
+
 		numOver := float64(result.MeanCost() * float64(result.Samples))
-		if numOver-float64(excused.Calls) > result.Budget(result.Samples) {
+		if numOver-float64(numExcused) > result.Budget(result.Samples) {
 			return false
 		}
 	}

@@ -11,18 +11,20 @@ import (
 func TestCutOffCallsExplainOnlyTheirOwnPartOfAMissedObjective(t *testing.T) {
 	const numRequests = 200
 	for name, c := range map[string]struct {
+		metric     string
 		statistic  string
 		budgetUsed float64
 		failsByEnd bool
 	}{
-		"about 12 are over the limit": {statistic: "p95", budgetUsed: 1.2, failsByEnd: true},
-		"about 20 are over the limit": {statistic: "p95", budgetUsed: 2},
-		"a mean leaves them out":      {statistic: "mean", budgetUsed: 1.01},
+		"about 12 are over the limit": {metric: "e2e", statistic: "p95", budgetUsed: 1.2, failsByEnd: true},
+		"about 20 are over the limit": {metric: "e2e", statistic: "p95", budgetUsed: 2},
+		"a mean leaves them out":      {metric: "e2e", statistic: "mean", budgetUsed: 1.01},
+		"they have kept their TTFT":   {metric: "ttft", statistic: "p95", budgetUsed: 1.2},
 	} {
 		trial := Trial{Status: OK, CutOff: &CutOff{Calls: 4, Share: 4.0 / numRequests}}
 		trial.Attainment = new(1 - trial.CutOff.Share)
 		trial.Objectives = metrics.ObjectiveResults{{
-			Objective:  metrics.Objective{Metric: "ttft", Statistic: c.statistic, LimitMs: 1000},
+			Objective:  metrics.Objective{Metric: c.metric, Statistic: c.statistic, LimitMs: 1000},
 			Samples:    numRequests,
 			BudgetUsed: &c.budgetUsed,
 		}}
