@@ -78,6 +78,45 @@ func TestAPoolWithAnAssumedStartupBeginsAtThePeakOfItsFirstTwoMinutes(t *testing
 	}
 }
 
+func TestOnlyAStatedSizeWithAStatedTimeGivesTheStart(t *testing.T) {
+	const (
+		policy = "cluster.scaling.policy=queue "
+		time   = "cluster.scaling.startup_ms=30000 "
+		size   = "cluster.num_instances=1 "
+	)
+	for set, want := range map[string]string{
+		policy:               "[true]",
+		policy + size:        "[true]",
+		policy + time:        "[true]",
+		policy + time + size: "[false]",
+		time:                 "[false]",
+
+		policy + "cluster.scaling.startup_ms=0":                                                   "[false]",
+		policy + time + "engine.rules=aisimulate":                                                 "[false]",
+		policy + time + "cluster.prefill.num_instances=1 cluster.decode.router.mode=least_loaded": "[false true]",
+	} {
+		var needsPilot []bool
+		for _, pool := range mustLoad(t, sourcesWithPrompts(t, qwenOnH100+set, 1000)).Plan().Pools {
+			needsPilot = append(needsPilot, pool.NeedsInstantPilot)
+		}
+
+		expect.Equal(t, set, fmt.Sprint(needsPilot), want)
+	}
+}
+
+func TestStatingTheAssumedStartupTimeChangesNoResult(t *testing.T) {
+	const scaled = qwenOnH100 + "arrival.rate=12 limits.requests=900 cluster.scaling.policy=queue cluster.scaling.max=8 "
+	startOf := func(set string) int {
+		return mustSimulate(t, generatedSources(scaled+set), config.Options{}).Summary.Deployments[0].Instances
+	}
+
+	assumed := startOf("")
+
+	expect.Equal(t, "the pilot raises the size", assumed > 1, true)
+	expect.Equal(t, "a stated time", startOf("cluster.scaling.startup_ms=180000"), assumed)
+	expect.Equal(t, "a stated start", startOf("cluster.scaling.startup_ms=180000 cluster.num_instances=1"), 1)
+}
+
 func TestABatchJobWaitsForTheServersThatItMakesStart(t *testing.T) {
 	const atOnce = "timestamp_s,prompt_tokens,completion_tokens\n0,1000,9000\n0,1000,9000\n"
 	burst := scheduledSources(t, qwenOnH100+"arrival.process=burst")

@@ -13,7 +13,7 @@ import (
 // the traffic's rises.
 const instantPilotMs = 120_000
 
-// sizeByInstantStarts raises each pool with an assumed start-up time to the largest size that it reaches in the opening of
+// sizeByInstantStarts raises each pool that needs this pilot to the largest size that it reaches in the opening of
 // the traffic, if its instances start at once. The real pool was running before that traffic began. A simulated one that
 // grew from its minimum would miss the SLO only because of its first minutes. A batch job has no earlier traffic, so its
 // pools keep their sizes.
@@ -23,7 +23,7 @@ func (p *Plan) sizeByInstantStarts(ctx context.Context, t trace.Trace, o Options
 	instant.Faults = nil
 	instant.SLA = withoutTaskBounds(p.SLA)
 	for i := range instant.Pools {
-		if pool := &instant.Pools[i]; pool.HasAssumedStartup {
+		if pool := &instant.Pools[i]; pool.NeedsInstantPilot {
 			pool.Scaling.StartupMs = 0
 		}
 	}
@@ -43,7 +43,7 @@ func (p *Plan) sizeByInstantStarts(ctx context.Context, t trace.Trace, o Options
 	for _, scaler := range pilot.fleet.scalers {
 		for i, size := range pilot.fleet.largestSizes(scaler) {
 			poolIndex := scaler.Pools[i]
-			if pool := &p.Pools[poolIndex]; pool.HasAssumedStartup {
+			if pool := &p.Pools[poolIndex]; pool.NeedsInstantPilot {
 				pool.startWithAtLeast(pilot.plan.Pools[poolIndex].configuredInstances(size))
 			}
 		}

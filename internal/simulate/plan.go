@@ -76,7 +76,7 @@ type Plan struct {
 	PilotsInitialSize bool
 	// ChecksInitialSize says that the only pool keeps its size, and a pilot run only finds whether that is a guess.
 	ChecksInitialSize bool `json:"-"`
-	// PilotsInstantStarts says that the sizes of the pools with an assumed start-up time are just lower bounds.
+	// PilotsInstantStarts says that the sizes of the pools with NeedsInstantPilot are just lower bounds.
 	PilotsInstantStarts bool
 
 	// DurationFlag is passed on by [Plan.Work].
@@ -111,6 +111,8 @@ type Pool struct {
 	// HasStatedSize says that an input gives the number of instances, and HasAssumedStartup that none gives
 	// Scaling.StartupMs although the pool has an autoscaler.
 	HasStatedSize, HasAssumedStartup bool `json:"-"`
+	// NeedsInstantPilot says that [Plan.sizeByInstantStarts] may raise Instances.
+	NeedsInstantPilot bool `json:"-"`
 	// NumAddedByPilot is the part of Instances that comes from [Plan.sizeByInstantStarts].
 	NumAddedByPilot int `json:"-"`
 
