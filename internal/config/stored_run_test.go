@@ -40,7 +40,7 @@ func TestARunStoresItsSpread(t *testing.T) {
 	for _, c := range []struct{ set, spread string }{
 		{set: job + "limits.requests=1001", spread: "0"},
 		{set: job + "limits.requests=1001 trace.spread=0.3", spread: "0.3"},
-		{set: "trace.input=800 trace.output=20 trace.cached=0.8 engine.max_model_len=1024 arrival.rate=2", spread: "0.5"},
+		{set: "trace.input=800 trace.output=20 trace.cached=0.8 engine.max_model_len=1024 arrival.rate=2 seed=42", spread: "0.5"},
 	} {
 		dir := t.TempDir()
 		mustSimulate(t, config.Sources{Set: strings.Fields(c.set), Out: dir}, config.Options{})
