@@ -290,7 +290,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 
 	title := "The cheapest fleet found has " + best.sizeText()
 	if w := outcome.winnerOf(best); w != nil {
-		content = append(g.Group{paragraph(outcome.measurementText(w.search))}, content...)
+		content = append(content, paragraph(outcome.measurementText(w.search)))
 		switch headline := studypage.RecommendationHeadline(&w.search.recommendation); {
 		case w.search.mayBeTooSmall():
 			title += ", but it is not sized for the speed that you measured"
