@@ -36,7 +36,7 @@ func (c *Config) inputDigests() (inputs []rundir.Input) {
 	}
 
 	for _, f := range c.latencyFiles() {
-		if f.namesModel() && *f.path != "" && !f.isPath("") {
+		if f.namesModel() && *f.path != "" && !f.isPathToRead() {
 			inputs = append(inputs, c.userModelDigest(f)...)
 		}
 	}

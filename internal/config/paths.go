@@ -71,10 +71,20 @@ func (s *pathSetting) isPath(dir string) bool {
 		return false
 	case strings.HasSuffix(s.key, ".gpu"): // a GPU is described by a file, and people name the folder of a run after it
 		return !info.IsDir()
-	case s.namesModel():
-		return !checkpoint.IsResultFolder(path)
+	case s.namesModel(): // up to 0.19.0, a run in a folder with its model's name stored that name as "."
+		return *s.path == "." || !checkpoint.IsResultFolder(path)
 	}
 	return true
+}
+
+// isPathToRead reports whether a run reads what the setting leads to. It reads no model from a folder without a
+// config.json, such as one that has just been made for its own result.
+func (s *pathSetting) isPathToRead() bool {
+	if info, err := input.Stat(*s.path); err == nil && info.IsDir() && s.namesModel() {
+		_, configErr := input.Stat(filepath.Join(*s.path, "config.json"))
+		return configErr == nil
+	}
+	return s.isPath("")
 }
 
 // anchorPaths makes paths relative to the working directory instead of the file that names them. dirOf
@@ -160,7 +170,7 @@ func (c *Config) portableJSON(plan *simulate.Plan) (json.RawMessage, error) {
 
 // filesToRead returns the settings that name a file or a folder to read.
 func (c *Config) filesToRead() []pathSetting {
-	files := slices.DeleteFunc(c.latencyFiles(), func(f pathSetting) bool { return !f.isPath("") })
+	files := slices.DeleteFunc(c.latencyFiles(), func(f pathSetting) bool { return !f.isPathToRead() })
 	isNoFile := func(f pathSetting) bool {
 		return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path)
 	}
