@@ -80,20 +80,23 @@ type pinnedServer struct {
 
 // SharesDevices reports whether the script runs several servers on too few of one machine's GPUs. A pasted text may
 // hold the commands of several machines, so two servers count as apart if they bind different hosts or the same port, or
-// if a router lists several hosts. Pasted servers that each fill a GPU are apart too, since they could not start otherwise.
+// if a router lists several hosts. Pasted servers that each fill a GPU are apart too, unless a router reaches all its
+// servers on its own machine. They can start there, since SGLang and TensorRT-LLM take their share of the free memory.
 func (s *Script) SharesDevices() bool {
+	maySpanMachines := s.isPasted
 	for _, router := range s.Routers {
 		hosts := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(router.WorkerHosts()))), localHost.MatchString)
 		if len(hosts) > 1 {
 			return false
 		}
+		maySpanMachines = maySpanMachines && !router.listsOnlyLocalWorkers()
 	}
 
 	servers := s.pinnedServers()
 	for i, server := range servers {
 		var uses []DeviceUse
 		takenPorts := map[string]bool{}
-		areApart := s.isPasted
+		areApart := maySpanMachines
 		for _, other := range servers[i:] {
 			if other.host == server.host && !takenPorts[other.port] {
 				takenPorts[other.port] = true
@@ -106,6 +109,19 @@ func (s *Script) SharesDevices() bool {
 		}
 	}
 	return false
+}
+
+// listsOnlyLocalWorkers reports whether the router lists several servers, and all of them on its own machine.
+func (r *Router) listsOnlyLocalWorkers() bool {
+	numURLs := 0
+	for _, workers := range r.workersByRole {
+		for _, worker := range workers {
+			numURLs += max(1, strings.Count(worker.Text(), "://")) // a variable stands for a URL
+		}
+	}
+
+	numLocal := len(lists.Filter(r.WorkerHosts(), localHost.MatchString))
+	return numLocal > 1 && numLocal == numURLs
 }
 
 // pinnedServers returns the servers of one run of the script that name their devices.

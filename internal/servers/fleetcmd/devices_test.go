@@ -90,6 +90,11 @@ func TestMachinesNeedNoAddressIfTheirServersFillTheirGPUs(t *testing.T) {
 		"SERVE HALF --host a --port 1 & SERVE HALF --host b --port 2": false,
 		"SERVE PREFILL & SERVE DECODE HALF":                           true,
 		"SERVE PREFILL HALF & SERVE DECODE":                           true,
+
+		// A router that reaches all its servers on its own machine shows that there is no other.
+		"SERVE --port 1 & SERVE --port 2 & ROUTE --worker-urls http://127.0.0.1:1 http://localhost:2":                            true,
+		"SERVE --port 1 & SERVE --port 2 & ROUTE --worker-urls http://127.0.0.1:1 http://$OTHER:2":                               false,
+		"SERVE PREFILL & SERVE DECODE & ROUTE --pd-disaggregation --prefill http://localhost:1 9000 --decode http://localhost:2": true,
 	} {
 		fleet, err := ParseFleet(shorthand.Replace(script), nil)
 
