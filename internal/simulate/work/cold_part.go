@@ -21,7 +21,7 @@ func (p *Prepared) ColdPartFindings() (findings metrics.Findings, err error) {
 	}
 
 	warmUp := p.Window.WarmUp
-	if warmUp == nil || p.mayEndInWarmUp() {
+	if p.mayEndInWarmUp() {
 		warmUp = &metrics.WarmUp{}
 	}
 

@@ -157,12 +157,15 @@ func (s *Spec) partEndMs() float64 {
 	return min(report.LastMs, traceTimeAtEnd(report, s.Arrival)) - report.FirstMs
 }
 
-// coldStart returns the default warm-up of a part of a log. It is nil if the run begins with the log or is a
-// slice of it, so that an early burst counts.
+// coldStart returns the default warm-up of a part of a log. So that an early burst counts, it is nil if the run begins
+// with the log, and 0 for a slice. Like any other part, a slice thus has a window, and the figures of its tasks.
 func (s *Spec) coldStart() *metrics.WarmUp {
 	skippedMs := SkippedMs(s.Arrival)
-	if skippedMs == 0 || s.isSlice() {
+	switch {
+	case skippedMs == 0:
 		return nil
+	case s.isSlice():
+		return &metrics.WarmUp{Seconds: new(0.0)}
 	}
 
 	partS := math.Round(s.partEndMs()-skippedMs) / 1000 / s.Arrival.Speedup

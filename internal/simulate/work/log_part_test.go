@@ -238,7 +238,7 @@ func TestAReplayOfALogsRestIsResumedUnlessItSentEarlierRequests(t *testing.T) {
 		from, sent                string
 		isRefused, keepsColdStart bool
 	}{
-		"a slice":                  {from: "504", sent: restFrom("504", "")},
+		"a slice":                  {from: "504", sent: restFrom("504", `, "metrics": {"warm_up": {"seconds": 0}}`)},
 		"a warm-up inside it":      {from: "504", sent: restFrom("504", warmUp), keepsColdStart: true},
 		"a warm-up before it":      {from: "504", sent: restFrom("404", warmUp), isRefused: true},
 		"a warm-up from the start": {from: "100", sent: restFrom("0", warmUp), isRefused: true},

@@ -32,6 +32,7 @@ type storedReplay struct {
 	dir          string
 	workloadJSON string // its [Sections]
 	hasWarmUp    bool
+	warmUpS      float64
 	startsAtPart bool    // it has a part of a log, and sent nothing before that
 	sentFromS    float64 // the time of the log at which it began to send
 }
@@ -70,6 +71,7 @@ func FindResumeState(dirs ...string) (first *ResumeState, err error) {
 			dir:          dir,
 			workloadJSON: info.Get("live.workload").Raw,
 			hasWarmUp:    info.Get("config.metrics.warm_up").IsObject(),
+			warmUpS:      info.Get("config.metrics.warm_up.seconds").Num,
 			startsAtPart: askedFrom.Exists() && askedFrom.Num == sentFromS,
 			sentFromS:    sentFromS,
 		})
@@ -152,7 +154,7 @@ func (r *ResumeState) Continue(spec Spec) (Spec, error) {
 			if err := replay.checkSameSlice(asked); err != nil {
 				return spec, err
 			}
-			keepsColdStart = keepsColdStart || (replay.startsAtPart && replay.hasWarmUp)
+			keepsColdStart = keepsColdStart || (replay.startsAtPart && replay.warmUpS > 0)
 		case replay.startsAtPart && asked.warmsUpBeforePart() && spec.warmsUpBeforePart():
 			isMoved, err := replay.checkSamePart(asked, spec.Arrival.FromS)
 			if err != nil {
