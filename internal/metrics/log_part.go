@@ -25,10 +25,10 @@ func (s *Summary) SetPart(part *LogPart) {
 	s.updateOverloadFindings()
 }
 
-// beginsBeforePart reports whether a period begins in a warm-up that plays the traffic before the part of a log. l may
-// be nil.
-func (l *Load) beginsBeforePart(p *Period) bool {
-	return l != nil && l.Part != nil && p.FromMs*l.Speedup < 1000*l.Part.WarmUpS
+// beginsInSkippedTraffic reports whether a period begins in a warm-up that plays traffic which the user may have meant to
+// leave out. That before the peak is no such traffic, since the peak has more work still. l may be nil.
+func (l *Load) beginsInSkippedTraffic(p *Period) bool {
+	return l != nil && l.Part != nil && !l.Part.AtPeak && p.FromMs*l.Speedup < 1000*l.Part.WarmUpS
 }
 
 // String names the part, such as "the first 10 min of the log's 24.0 h".
