@@ -12,13 +12,14 @@ const rowsAroundRestart = 4
 // At such a row, the clock goes back by over half of the time so far, and the next rows stay before the previous ones.
 //
 // Other orders have such steps too. In a shuffled file they are frequent. In a file that is sorted by the ends of its
-// requests, the ends do not go back, and the steps are usually short beside the whole file.
+// requests, the ends do not go back. Without its ends, it shows by other steps back of a similar size.
 type restartDetector struct {
 	numRows     int
 	latestMs    float64
 	recentMs    [2 * rowsAroundRestart]float64 // the times of the last rows, oldest first
 	lastEndMs   float64                        // of the previous row, or 0 if unknown
 	numHalvings int                            // rows with under half of the previous row's time
+	disorderMs  float64                        // the longest step back that is no such halving
 
 	pendingStepMs float64 // the size of a step back that the next rows must confirm, or 0
 	pendingRow    int
@@ -35,9 +36,13 @@ func (d *restartDetector) add(ms, endMs float64) {
 	d.latestMs = max(d.latestMs, ms)
 	d.numRows++
 
-	if ms < previousMs/2 && !followsEnds {
+	switch stepMs := previousMs - ms; {
+	case followsEnds:
+	case ms >= previousMs/2:
+		d.disorderMs = max(d.disorderMs, stepMs)
+	default:
 		d.numHalvings++
-		if stepMs := previousMs - ms; stepMs > d.latestMs/2 {
+		if stepMs > d.latestMs/2 {
 			d.pendingStepMs, d.pendingRow = stepMs, d.numRows
 		}
 	}
@@ -53,14 +58,14 @@ func (d *restartDetector) add(ms, endMs float64) {
 }
 
 // numRestarts returns the count for the whole file. It is 0 if the clock falls to half in a tenth of the rows, and leaves
-// out the steps of under a tenth of the file's time.
+// out the steps of under a tenth of the file's time, or of under twice its disorder.
 func (d *restartDetector) numRestarts() (n int) {
 	if 10*d.numHalvings >= d.numRows {
 		return 0
 	}
 
 	for _, stepMs := range d.stepsMs {
-		if 10*stepMs >= d.latestMs {
+		if 10*stepMs >= d.latestMs && stepMs >= 2*d.disorderMs {
 			n++
 		}
 	}

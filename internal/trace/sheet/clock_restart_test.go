@@ -3,6 +3,7 @@ package sheet
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -70,6 +71,38 @@ func TestOnlyAClockThatStartsAgainGetsACaution(t *testing.T) {
 			}
 
 			log, err := openCSVTexts(t, text.String())
+
+			expect.NoError(t, err)
+			expect.Equal(t, fmt.Sprint(name, " with the seed ", seed), tasks.HasNote(log, tasks.ClockRestarts), c.hasCaution)
+		}
+	}
+}
+
+func TestALogInTheOrderOfUnloggedEndsGetsACautionOnlyIfItsClockStartsAgain(t *testing.T) {
+	// A load has 1,000 requests within a minute, whose latencies have a long tail.
+	drawLoad := func(random *rand.Rand, medianMs float64) (rows []loggedTimes) {
+		for range 1000 {
+			startMs := random.Int64N(60_000)
+			latencyMs := int64(medianMs * math.Exp(0.8*random.NormFloat64()))
+			rows = append(rows, loggedTimes{startMs: startMs, endMs: startMs + latencyMs})
+		}
+		return sortedByEnds(rows)
+	}
+
+	for seed := range uint64(5) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		for name, c := range map[string]struct {
+			rows       []loggedTimes
+			hasCaution bool
+		}{
+			"one load":  {rows: drawLoad(random, 7000)},
+			"two loads": {rows: slices.Concat(drawLoad(random, 1000), drawLoad(random, 1000)), hasCaution: true},
+		} {
+			text := "send_time_s,input_tokens,output_tokens\n" + generateLines(len(c.rows), func(i int) string {
+				return fmt.Sprintf("%s,%d,100", fromZero(c.rows[i].startMs), 300+i)
+			})
+
+			log, err := openCSVTexts(t, text)
 
 			expect.NoError(t, err)
 			expect.Equal(t, fmt.Sprint(name, " with the seed ", seed), tasks.HasNote(log, tasks.ClockRestarts), c.hasCaution)
