@@ -88,7 +88,7 @@ var commandsWithAdvice = []string{
 	"simulate mooncake.jsonl.gz --model qwen3-8b --gpu a100 --instances 6 --router prefix_affinity --max-model-len 40960 --limit 200",
 	"simulate --model qwen3-8b --gpu 4090 --engine sglang --prefill-instances 2 --decode-instances 1 --input 8000 --output 200 --duration 5m --rate 1.145",
 	"simulate --model qwen3-8b --gpu h100 --prefill-instances 1 --decode-instances 1 --isl 4000 --osl 50 --num-prompts 100 --concurrency 8 --set cluster.transfer.gbps=2",
-	"simulate --model qwen3-8b --gpu a100 --instances 2 --router kv_router --input 12000 --output 100 --rate 0.96774 --slo ttft<=5s,tpot<=100ms",
+	"simulate --model qwen3-8b --gpu a100 --instances 2 --router kv_router --input 12000 --output 100 --rate 0.96774 --seed 42 --slo ttft<=5s,tpot<=100ms",
 
 	// These end before the warm-up that they need.
 	"simulate chat.jsonl --model qwen3-8b --gpu h100 --users 12 --duration 40s",
