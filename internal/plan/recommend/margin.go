@@ -111,7 +111,8 @@ func (s *Study) chooseMargin(ctx context.Context) (err error) {
 
 	margin := marginOfPools(s.space)
 	if margin.current() == 0 {
-		return nil
+		s.defaultMargin.slowdown, err = s.slowdownBeyondCorrection(ctx)
+		return err
 	}
 
 	if s.TunesAutoscaler {

@@ -118,6 +118,13 @@ func TestTheEvidenceDecidesForWhichSpeedAFleetIsSized(t *testing.T) {
 		},
 
 		{name: "a slower log", log: slower, set: today, margin: fittedMargin, isTodayProven: true},
+		{name: "the same beside a correction", log: slower, set: append(correctionWith(t, "l40s", 1), today...), namesUnused: true},
+		{name: "the same beside one that is as slow", log: slower, set: append(correctionWith(t, "l40s", 1.3), today...)},
+		{
+			name: "the same beside one of another GPU", log: slower,
+			set:    append(correctionWith(t, "l4", 1), today...),
+			margin: 0.15, namesUnused: true, isTodayProven: true,
+		},
 		{name: "a slower log that cannot be fitted", log: implausible, set: today, margin: 0.15, namesUnused: true},
 
 		{name: "a log that meets the SLO", log: healthy, set: today, margin: 0.15, isTodayProven: true},
@@ -129,6 +136,14 @@ func TestTheEvidenceDecidesForWhichSpeedAFleetIsSized(t *testing.T) {
 		{name: "a search without a digest", log: slower, earlier: &earlierSearch{}, margin: 0.15},
 		{name: "a search with a fit in doubt", log: slower, earlier: &earlierSearch{log: slower, slowdown: doubted}, margin: 0.15},
 		{name: "the same after a sound one", log: slower, earlier: &earlierSearch{log: slower, slowdown: doubtedAfterSound}, margin: 0.4},
+		{
+			name: "a search with a faster correction", log: slower, set: correctionWith(t, "l40s", 1),
+			earlier: &earlierSearch{log: slower, slowdown: measured(0.4)}, namesUnused: true,
+		},
+		{
+			name: "a search with one that is as slow", log: slower, set: correctionWith(t, "l40s", 1.4),
+			earlier: &earlierSearch{log: slower, slowdown: measured(0.4)},
+		},
 
 		{name: "a new and slower log", log: slower, earlier: &earlierSearch{log: healthy, slowdown: measured(0.2)}, margin: fittedMargin},
 		{name: "a new log that is less slow", log: slower, earlier: &earlierSearch{log: healthy, slowdown: measured(0.6)}, margin: 0.6},
@@ -142,7 +157,7 @@ func TestTheEvidenceDecidesForWhichSpeedAFleetIsSized(t *testing.T) {
 	} {
 		var s *Study
 		if c.earlier != nil {
-			s = studyOfFleetFile(t, c.earlier.write(t, c.log), c.log)
+			s = studyOfFleetFile(t, c.earlier.write(t, c.log), c.log, c.set...)
 		} else {
 			question := onL40S(c.log, c.change, c.set...)
 			question.vary = append(question.vary, c.vary...)

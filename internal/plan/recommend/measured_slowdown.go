@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/config"
+	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/plan/fit"
 	"github.com/reprise-sim/reprise/internal/plan/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -23,27 +25,64 @@ type speedComparison struct {
 }
 
 // measureSlowdown returns what the user's log or metrics, and the search that has chosen today's fleet, know of servers
-// that are slower than [study.DefaultMargin] allows for, or nil. On top of a correction, a slowdown would count twice.
+// that are slower than [study.DefaultMargin] allows for, or nil.
 func (s *Study) measureSlowdown(ctx context.Context) (*study.MeasuredSlowdown, error) {
-	scope := s.space.Scope()
-	if scope.Base.Written().Latency.Path != "" {
+	if s.space.Scope().Base.Written().Latency.Path != "" {
+		return s.slowdownBeyondCorrection(ctx)
+	}
+	return s.slowdownBeyond(ctx, 1)
+}
+
+// slowdownBeyondCorrection returns by how much the user's other measurements are slower than the question's correction, or
+// nil. That is named but does not become the margin, because the correction may be the newer measurement.
+func (s *Study) slowdownBeyondCorrection(ctx context.Context) (*study.MeasuredSlowdown, error) {
+	correction := s.appliedCorrection()
+	if correction == nil {
 		return nil, nil
 	}
 
+	slowdown, err := s.slowdownBeyond(ctx, correction.Factor)
+	if slowdown != nil {
+		slowdown.Doubt = cmp.Or(slowdown.Doubt, study.HasCorrection)
+		slowdown.Earlier = nil
+	}
+	return slowdown, err
+}
+
+// slowdownBeyond returns the part of the measured slowdown that appliedFactor lacks, or nil. That is the factor of the
+// question's correction, or 1.
+func (s *Study) slowdownBeyond(ctx context.Context, appliedFactor float64) (*study.MeasuredSlowdown, error) {
+	scope := s.space.Scope()
 	earlier := earlierSlowdown(scope.Base)
+	if earlier != nil {
+		earlier.TPOTRatio /= appliedFactor
+		earlier = SlowdownOf(*earlier, &FittedSpeed{Factor: (1 + *earlier.Margin) / appliedFactor})
+	}
 	if !mayHaveMeasuredToday(scope) {
 		return earlier, nil
 	}
 
-	newer, err := s.slowdownOfToday(ctx)
+	newer, err := s.slowdownOfToday(ctx, appliedFactor)
 	return slowerOf(earlier, newer), err
+}
+
+// appliedCorrection returns the first correction that applies to a pool of the search, or nil.
+func (s *Study) appliedCorrection() *predict.Correction {
+	for _, shape := range s.space.Shapes() {
+		for _, pool := range shape.Pools() {
+			if pool.Corrected() {
+				return pool.Correction()
+			}
+		}
+	}
+	return nil
 }
 
 // slowdownOfToday compares today's fleet with its log or its metrics. The result is that of [SlowdownOf].
 //
 // A question may name several GPU types without saying which is today's, and a log of a slower type would pass for slow
 // servers. So the type counts that leaves the least slowdown, among those that are fast enough for the measurements.
-func (s *Study) slowdownOfToday(ctx context.Context) (*study.MeasuredSlowdown, error) {
+func (s *Study) slowdownOfToday(ctx context.Context, appliedFactor float64) (*study.MeasuredSlowdown, error) {
 	scope := s.space.Scope()
 	compare := compareLog
 	ofMetrics := scope.Lab.ScrapedSpeed() != nil
@@ -60,6 +99,10 @@ func (s *Study) slowdownOfToday(ctx context.Context) (*study.MeasuredSlowdown, e
 		}
 		if comparison == nil {
 			continue
+		}
+
+		if ofMetrics { // they are compared with the uncorrected speed
+			comparison.tpotRatio /= appliedFactor
 		}
 
 		comparedGPUs = lists.AppendMissing(comparedGPUs, comparison.gpu)
@@ -79,7 +122,12 @@ func (s *Study) slowdownOfToday(ctx context.Context) (*study.MeasuredSlowdown, e
 	if len(comparedGPUs) > 1 {
 		slowdown.AssumedGPU = nearest.gpu
 	}
-	return SlowdownOf(slowdown, s.fitOnce(ctx, nearest)), ctx.Err()
+
+	fitted := s.fitOnce(ctx, nearest)
+	if fitted != nil {
+		fitted = &FittedSpeed{Factor: fitted.Factor / appliedFactor, Findings: fitted.Findings}
+	}
+	return SlowdownOf(slowdown, fitted), ctx.Err()
 }
 
 // fitOnce returns the fit of a comparison, or nil if it is refused. A fit takes all measurements, whatever the limits and

@@ -48,7 +48,8 @@ type MeasuredSlowdown struct {
 	// Margin covers the factor of a fit to the measurements, in whole percent. It is nil if the fit was refused.
 	Margin *float64 `json:"margin"`
 
-	// The answer has that margin unless one of these is set. Doubt is [FitRefused], or the code of a finding of the fit.
+	// The answer has that margin unless one of these is set. Doubt is [FitRefused], [HasCorrection], or the code of a finding
+	// of the fit.
 	Doubt     string          `json:"doubt,omitempty"`
 	Objection MarginObjection `json:"objection,omitempty"`
 
@@ -62,6 +63,10 @@ type MeasuredSlowdown struct {
 
 // FitRefused is the [MeasuredSlowdown].Doubt of measurements to which no correction could be fitted.
 const FitRefused = "refused"
+
+// HasCorrection is the [MeasuredSlowdown].Doubt of sound measurements that are slower than the search's correction. Their
+// ratio and their margin come on top of that correction.
+const HasCorrection = "corrected"
 
 // IsCovered reports whether the slowdown has become the margin.
 func (m *MeasuredSlowdown) IsCovered() bool { return m.Doubt == "" && m.Objection == "" }

@@ -74,6 +74,8 @@ func WhyNotCovered(slowdown *study.MeasuredSlowdown) string {
 		return describeDroppedMargin(study.DroppedMargin{Margin: *slowdown.Margin, Reason: slowdown.Objection})
 	case study.FitRefused:
 		return "no correction of that fleet's speed could be fitted"
+	case study.HasCorrection:
+		return "you have given a correction"
 	case "description_in_doubt":
 		return "a fit suggests that the fleet is not as you have described it"
 	case "times_in_doubt":
