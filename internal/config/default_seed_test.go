@@ -103,7 +103,7 @@ func TestTheDefaultSampleHasATypicalNumberOfLongPrompts(t *testing.T) {
 		return count
 	})
 
-	// A count with a mean of 16 has a standard deviation of a quarter of that. The seed 42 has 0.6 times the mean.
+	// A count with a mean of 16 has a standard deviation of a quarter of that. The seed 42 has 0.7 times the mean.
 	if share < 0.8 || share > 1.25 {
 		t.Errorf("the default sample has %.2f times the very long prompts of other seeds", share)
 	}

@@ -26,7 +26,7 @@ func diagnoseGenerated(t *testing.T, keys string) *Diagnosis {
 // Each pass is judged a second time by a run of its own, which has the change, the next seed and a window of 20 minutes.
 func TestAPassOfAShortenedRunMustHoldInALongerRun(t *testing.T) {
 	slow.Skip(t)
-	const setup = "trace.input=6000;trace.output=150;arrival.rate=8;sla.ttft_ms=2000;" +
+	const setup = "trace.input=6000;trace.output=150;arrival.rate=8;sla.ttft_ms=2000;seed=42;" +
 		"cluster.prefill.num_instances=1;cluster.decode.num_instances=3;"
 
 	short := diagnoseGenerated(t, setup+"arrival.profile.duration_s=120")
