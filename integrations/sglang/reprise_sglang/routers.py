@@ -11,9 +11,10 @@ from typing import Any
 
 import torch
 
+from . import selection
 from .gate import UnsupportedServer, cannot_force_experts
 from .routes import Layout
-from .rule import WeightRule, select
+from .rule import WeightRule
 from .table import ForcedRoutes
 from .wrapping import around
 
@@ -37,6 +38,7 @@ class Routers:
         self.calls = 0
         """Forced router calls. Graph replays skip the wrapper and are not counted."""
         self._experts = layout.experts
+        self._select = selection.for_device(runner.device)
         self._graphs = torch.device(runner.device).type != "cpu"  # a graph must always hold the selection
         self._tried: list[tuple[Any, Any]] | None = None
         around(topk_module, "_post_process_topk_ids", self._choose, "topk_ids", "topk_weights", "router_logits", "layer_id")
@@ -54,7 +56,7 @@ class Routers:
             if fits and layer in self.rules:
                 self.calls += 1
                 forced = self.forced.buffer[: len(ids), layer]
-                given["topk_weights"], given["topk_ids"] = select(self.rules[layer], logits, given["topk_weights"], ids, forced)
+                given["topk_weights"], given["topk_ids"] = self._select(self.rules[layer], logits, given["topk_weights"], ids, forced)
         return native(*args, **given)
 
     def _try(self, router: Any, hidden_size: int, dtype: Any, layout: Layout) -> WeightRule:
@@ -84,6 +86,7 @@ class Routers:
         # Rounding causes a few ulps of error, a wrong formula far more.
         if not errors[rule] <= max(1e-5, 4 * torch.finfo(dtype).eps):
             raise cannot_force_experts(f"the weights of layer {router.layer_id} are neither softmax nor sigmoid scores")
+        selection.check(self._select, rule, logits, weights, ids)
         self.weight_error = max(self.weight_error, errors[rule])
         return rule
 

@@ -42,6 +42,16 @@ def require_parameters(function: Callable[..., Any], *names: str) -> None:
         raise unsupported_version(f"{where} has no parameter {', '.join(missing)} (it has {', '.join(have)})")
 
 
+def require_leading_parameters(function: Callable[..., Any], *names: str) -> None:
+    """Raise UnsupportedServer unless ``function`` begins with the named parameters, which a hook takes by position."""
+    require_parameters(function, *names)
+
+    leading = list(inspect.signature(function).parameters)[: len(names)]
+    if leading != list(names):
+        where = getattr(function, "__qualname__", repr(function))
+        raise unsupported_version(f"{where} begins with the parameters {', '.join(leading)}, and not with {', '.join(names)}")
+
+
 def require_attributes(thing: object, *names: str) -> None:
     """Raise UnsupportedServer unless the object or class has the named attributes."""
     missing = [name for name in names if not hasattr(thing, name)]

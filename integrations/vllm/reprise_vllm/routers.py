@@ -12,9 +12,8 @@ from typing import Any
 
 import torch
 
-from . import gate
+from . import gate, selection
 from .rule import WeightRule
-from .rule import select as select
 from .table import ForcedRoutes, SeenRoutes
 from .weights import rule_for
 
@@ -72,7 +71,8 @@ def bind(
                 f"layer {layer.layer_id} routes inside its kernel ({type(layer._quant_method).__name__}).\n"
                 "  Choose another --moe-backend to force experts."
             )
-        gate.require_parameters(layer.router._compute_routing, "hidden_states", "router_logits", "indices_type")
+        gate.require_attributes(layer.router, "_compute_routing")
+        gate.require_leading_parameters(layer.router._compute_routing, "hidden_states", "router_logits", "indices_type")
         rules.append(rule_for(layer.router))
         error = max(error, _self_check(layer.router, rules[-1], hidden_size, dtype, device))
     # Weights are in 0..1. Rounding causes a few ulps of error, a wrong formula far more.
@@ -88,13 +88,17 @@ def bind(
 
 
 def _self_check(router: Any, rule: WeightRule, hidden_size: int, dtype: Any, device: Any) -> float:
-    """Route synthetic rows and return the largest error of the rule's weights for the same ids."""
+    """Route synthetic rows and return the largest error of the rule's weights for the same ids.
+
+    Raises UnsupportedServer if the device's kernel disagrees with the rule.
+    """
     rows, experts = 8, router.global_num_experts
     # Deterministic logits leave the server's random state untouched.
     steps = torch.arange(rows * experts, device=device).reshape(rows, experts) * 7 % (2 * experts + 1)
     logits = (steps.float() / experts - 1.0).to(dtype)
     hidden = torch.zeros(rows, hidden_size, dtype=dtype, device=device)
     weights, ids = router._compute_routing(hidden, logits, None)
+    selection.check(selection.for_device(device), rule, logits, weights, ids)
     stated = rule(logits, ids.long()).to(torch.float32)
     return float((stated - weights.to(torch.float32)).abs().max()) / max(1.0, rule.scale)
 
@@ -104,6 +108,7 @@ def wrap(
 ) -> None:
     """Override this router instance's choice for the forced rows."""
     native = router._compute_routing
+    select = selection.for_device(forced.buffer.device)
 
     def _compute_routing(
         hidden_states: Any, router_logits: Any, indices_type: Any, *, input_ids: Any = None

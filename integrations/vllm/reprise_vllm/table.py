@@ -1,7 +1,6 @@
 """The current pass's routes, at a fixed address in device memory.
 
-CUDA graphs capture tensor addresses, so the table is allocated once and overwritten in place. Tests
-check its shape and address; it has not yet run on a GPU.
+CUDA graphs capture tensor addresses, so the table is allocated once and overwritten in place.
 """
 
 from __future__ import annotations

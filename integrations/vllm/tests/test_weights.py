@@ -10,8 +10,9 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from reprise_vllm.gate import UnsupportedServer  # noqa: E402
-from reprise_vllm.routers import BoundRouters, _self_check, select, wrap  # noqa: E402
+from reprise_vllm.routers import BoundRouters, _self_check, wrap  # noqa: E402
 from reprise_vllm.routes import Layout  # noqa: E402
+from reprise_vllm.rule import select  # noqa: E402
 from reprise_vllm.table import ForcedRoutes, SeenRoutes  # noqa: E402
 from reprise_vllm.weights import WeightRule, rule_for  # noqa: E402
 

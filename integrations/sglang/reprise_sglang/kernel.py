@@ -1,0 +1,1 @@
+../../vllm/reprise_vllm/kernel.py
