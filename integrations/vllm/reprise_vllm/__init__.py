@@ -42,7 +42,7 @@ def register() -> None:
 def _admission(module: Any) -> None:
     from . import admission
 
-    admission.install(module.InputProcessor, module.VLLMValidationError)
+    admission.install(module.InputProcessor, module.SamplingParams, module.VLLMValidationError)
 
 
 def _beams(module: Any) -> None:

@@ -6,13 +6,13 @@ status 400, or an error event with code 400 inside a stream. Requests are never 
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from . import gate, routes, settings
 from .call import PREFIX, RECORD, ROUTES, TOKENS, Call, Refusal, parse
+from .wrapping import around
 
 
 @dataclass
@@ -67,21 +67,21 @@ def layout_of(model_config: Any) -> routes.Layout:
     )
 
 
-def install(processor_class: Any, error: Callable[..., Exception]) -> None:
-    """Wrap the class; ``error`` is vLLM's validation error."""
-    gate.require_parameters(processor_class.process_inputs, "request_id", "prompt", "params")
-    native_init, native = processor_class.__init__, processor_class.process_inputs
+def install(processor_class: Any, sampling_class: Any, error: Callable[..., Exception]) -> None:
+    """Wrap the processor's class; ``error`` is vLLM's validation error."""
+    # Assigning to a renamed field would silently create a new one.
+    gate.require_attributes(sampling_class, *_no_stop_conditions())
 
-    @functools.wraps(native_init)
-    def __init__(self: Any, *args: Any, **kwargs: Any) -> None:
-        native_init(self, *args, **kwargs)
+    def __init__(native: Callable[..., None], self: Any, *args: Any, **kwargs: Any) -> None:
+        native(self, *args, **kwargs)
         try:
             describe(self)
         except AttributeError as missing:  # fail at startup rather than on every request
             raise gate.unsupported_version(str(missing)) from None
 
-    @functools.wraps(native)
-    def process_inputs(self: Any, request_id: str, prompt: Any, params: Any, *args: Any, **kwargs: Any) -> Any:
+    def process_inputs(
+        native: Callable[..., Any], self: Any, request_id: str, prompt: Any, params: Any, *args: Any, **kwargs: Any
+    ) -> Any:
         if not hasattr(params, "max_tokens"):  # pooling
             return native(self, request_id, prompt, params, *args, **kwargs)
         try:
@@ -110,23 +110,21 @@ def install(processor_class: Any, error: Callable[..., Exception]) -> None:
             raise error(str(reason), parameter="trace_decode_token_ids") from None
         return request
 
-    processor_class.__init__ = __init__
-    processor_class.process_inputs = process_inputs
+    around(processor_class, "__init__", __init__)
+    around(processor_class, "process_inputs", process_inputs)
+    gate.require_leading_parameters(processor_class.process_inputs, "self", "request_id", "prompt", "params")
 
 
 def refuse_beams(request_class: Any, error: Callable[..., Exception]) -> None:
     """Make a request class reject beam search with ``reprise_`` keys, which its subrequests drop."""
-    gate.require_attributes(request_class, "to_beam_search_params")
-    native = request_class.to_beam_search_params
 
-    @functools.wraps(native)
-    def to_beam_search_params(self: Any, *args: Any, **kwargs: Any) -> Any:
+    def to_beam_search_params(native: Callable[..., Any], self: Any, *args: Any, **kwargs: Any) -> Any:
         if any(key.startswith(PREFIX) for key in self.vllm_xargs or {}):
             counts.refused += 1
             raise error("reprise: beam search forces and records nothing", parameter="use_beam_search")
         return native(self, *args, **kwargs)
 
-    request_class.to_beam_search_params = to_beam_search_params
+    around(request_class, "to_beam_search_params", to_beam_search_params)
 
 
 def refuse_contradictions(params: Any, call: Call | None) -> None:
@@ -169,7 +167,8 @@ def admit(call: Call, server: Server, sampling: Any, prompt: int) -> None:
         raise Refusal("speculative decoding is on, but drafts have no recorded tokens or routes. Start the server without it.", _first_key(call))
     if call.tokens is not None:
         _check_tokens(call.tokens, server, sampling, prompt)
-        _disable_stop_conditions(sampling)
+        for field, value in _no_stop_conditions().items():
+            setattr(sampling, field, value)
     if call.routes is not None:
         _check_routes(call, server, sampling, prompt)
     if call.record is not None:
@@ -205,14 +204,16 @@ def _check_tokens(tokens: list[int], server: Server, sampling: Any, prompt: int)
         raise Refusal(f"{TOKENS} and trace_decode_token_ids are both set. Remove one of them.", TOKENS)
 
 
-def _disable_stop_conditions(sampling: Any) -> None:
-    """Disable EOS, stop strings and stop ids, so that the output has its recorded length."""
-    sampling.min_tokens = 0
-    sampling.ignore_eos = True
-    sampling.stop = []
-    sampling.stop_token_ids = []
-    sampling._eos_token_id = None
-    sampling._all_stop_token_ids = set()
+def _no_stop_conditions() -> dict[str, Any]:
+    """The sampling fields that disable EOS, stop strings and stop ids, so that the output has its recorded length."""
+    return {
+        "min_tokens": 0,
+        "ignore_eos": True,
+        "stop": [],
+        "stop_token_ids": [],
+        "_eos_token_id": None,
+        "_all_stop_token_ids": set(),
+    }
 
 
 def _check_routes(call: Call, server: Server, sampling: Any, prompt: int) -> None:

@@ -6,20 +6,19 @@ features can be listed and processes without a model stay untouched.
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable
 from typing import Any
+
+from .wrapping import around
 
 
 def after_load(runner_class: Any, arm: Callable[[Any], Any]) -> None:
     """Call ``arm(runner)`` once, after the runner's model is loaded."""
-    native = runner_class.load_model
 
-    @functools.wraps(native)
-    def load_model(self: Any, *args: Any, **kwargs: Any) -> Any:
+    def load_model(native: Callable[..., Any], self: Any, *args: Any, **kwargs: Any) -> Any:
         result = native(self, *args, **kwargs)
         if getattr(self, "reprise", None) is None:
             self.reprise = arm(self)
         return result
 
-    runner_class.load_model = load_model
+    around(runner_class, "load_model", load_model)

@@ -19,9 +19,9 @@ Hook = Callable[[ModuleType], None]
 class _Loader(importlib.abc.Loader):
     """A module's own loader, with a hook after execution."""
 
-    def __init__(self, inner: Any, hook: Hook) -> None:
+    def __init__(self, inner: Any, name: str) -> None:
         self._inner = inner
-        self._hook = hook
+        self._name = name
 
     def create_module(self, spec: importlib.machinery.ModuleSpec) -> ModuleType | None:
         created: ModuleType | None = self._inner.create_module(spec)
@@ -29,7 +29,12 @@ class _Loader(importlib.abc.Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         self._inner.exec_module(module)
-        self._hook(module)
+
+        # The hook stays until it has run: a spec may only be looked up, and an import may fail and be repeated.
+        hook = _finder.hooks.get(self._name)
+        if hook is not None:
+            hook(module)
+            del _finder.hooks[self._name]
 
     def __getattr__(self, name: str) -> Any:  # get_source, get_filename and the like
         return getattr(self._inner, name)
@@ -51,7 +56,7 @@ class _Finder(importlib.abc.MetaPathFinder):
                 continue
             spec = finder.find_spec(fullname, path, target)
             if spec is not None and spec.loader is not None:
-                spec.loader = _Loader(spec.loader, self.hooks.pop(fullname))
+                spec.loader = _Loader(spec.loader, fullname)
                 return spec
         return None
 

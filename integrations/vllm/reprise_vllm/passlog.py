@@ -7,27 +7,25 @@ worker adds the times and writes the line. All times are ns on the host's monoto
 
 from __future__ import annotations
 
-import functools
 import time
+from collections.abc import Callable
 from typing import Any
 
 from . import gate
 from .logfile import PassLog as PassLog
 from .logfile import log as log
 from .logfile import path_of as path_of
+from .wrapping import around
 
 _FACTS = "_reprise_pass"
 
 
 def install(scheduler_class: Any) -> None:
     """Attach a description of each pass to the result of ``Scheduler.schedule``."""
-    gate.require_parameters(scheduler_class.schedule, "self")
     gate.require_attributes(scheduler_class, "get_request_counts")
-    native = scheduler_class.schedule
     step = 0
 
-    @functools.wraps(native)
-    def schedule(self: Any, *args: Any, **kwargs: Any) -> Any:
+    def schedule(native: Callable[..., Any], self: Any, *args: Any, **kwargs: Any) -> Any:
         nonlocal step
         began = time.monotonic_ns()
         output = native(self, *args, **kwargs)
@@ -36,7 +34,7 @@ def install(scheduler_class: Any) -> None:
             step += 1
         return output
 
-    scheduler_class.schedule = schedule
+    around(scheduler_class, "schedule", schedule, "self")
 
 
 def describe(scheduler: Any, output: Any, step: int, began_ns: int) -> dict[str, Any]:

@@ -6,44 +6,42 @@ recording and the pass log.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from . import gate
 from .batch import Batch
 from .worker import Worker
+from .wrapping import around
 
 
 class RunnerV2:
     """The plug-in on one V2 runner: experts, recording, pass log."""
 
     def __init__(self, runner: Any) -> None:
-        """Check the signatures, then wrap the instance's methods. Raises UnsupportedServer."""
-        gate.require_parameters(runner.execute_model, "scheduler_output", "dummy_run")
-        gate.require_parameters(runner.prepare_inputs, "scheduler_output")
-        gate.require_parameters(runner.sample_tokens, "grammar_output")
+        """Wrap the instance's methods, and check their signatures. Raises UnsupportedServer."""
+        around(runner, "execute_model", self.execute_model)
+        around(runner, "prepare_inputs", self.prepare_inputs, "scheduler_output")
+        around(runner, "sample_tokens", self.sample_tokens, "grammar_output")
+        gate.require_leading_parameters(runner.execute_model, "scheduler_output", "intermediate_tensors", "dummy_run")
+
         self.worker = Worker(runner, "v2")
         self._scheduled: Any = None
         self._batch: Batch | None = None
-        self._native_execute = runner.execute_model
-        self._native_prepare = runner.prepare_inputs
-        self._native_tokens = runner.sample_tokens
-        runner.execute_model = self.execute_model
-        runner.prepare_inputs = self.prepare_inputs
-        runner.sample_tokens = self.sample_tokens
 
-    def execute_model(self, scheduler_output: Any, *args: Any, **kwargs: Any) -> Any:
+    def execute_model(self, native: Callable[..., Any], scheduler_output: Any, *args: Any, **kwargs: Any) -> Any:
         self._scheduled = self._batch = None
-        if kwargs.get("dummy_run") or len(args) > 1 and args[1]:
-            return self._native_execute(scheduler_output, *args, **kwargs)
+        if kwargs.get("dummy_run") or (len(args) > 1 and args[1]):
+            return native(scheduler_output, *args, **kwargs)
         self.worker.begin(scheduler_output)
         self._scheduled = scheduler_output
-        output = self._native_execute(scheduler_output, *args, **kwargs)
+        output = native(scheduler_output, *args, **kwargs)
         if self._batch is not None:
             self.worker.computed(self._batch)
         return output
 
-    def prepare_inputs(self, *args: Any, **kwargs: Any) -> Any:
-        inputs = self._native_prepare(*args, **kwargs)
+    def prepare_inputs(self, native: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        inputs = native(*args, **kwargs)
         self._batch = Batch(
             list(inputs.req_ids),
             inputs.query_start_loc_np,
@@ -53,9 +51,9 @@ class RunnerV2:
         self.worker.rows_known(self._batch)
         return inputs
 
-    def sample_tokens(self, *args: Any, **kwargs: Any) -> Any:
+    def sample_tokens(self, native: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         scheduled, self._scheduled = self._scheduled, None
-        output = self._native_tokens(*args, **kwargs)
+        output = native(*args, **kwargs)
         if scheduled is not None:
             self.worker.end(scheduled, output, None)
         return output

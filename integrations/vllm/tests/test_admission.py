@@ -14,7 +14,7 @@ PROMPT = [1, 2, 3, 4, 5]
 
 def submit(extra: dict[str, Any] | None, server: dict[str, Any] | None = None, **params: Any) -> Any:
     kind = processor_class(**(server or {}))
-    admission.install(kind, Invalid)
+    admission.install(kind, sampling(), Invalid)
     return kind().process_inputs("r", PROMPT, sampling(extra_args=extra, **params), ())
 
 
@@ -68,7 +68,7 @@ def test_unsupported_requests_are_rejected(
 def test_a_missing_config_field_fails_at_startup() -> None:
     kind = processor_class()
     del kind.vllm_config.speculative_config
-    admission.install(kind, Invalid)
+    admission.install(kind, sampling(), Invalid)
     with pytest.raises(gate.UnsupportedServer, match="speculative_config.*version of vLLM"):
         kind()
 
@@ -167,3 +167,20 @@ def test_beam_search_is_rejected_only_with_reprise_keys() -> None:
     assert Request(None).to_beam_search_params(3) == Request({"other": 1}).to_beam_search_params(3) == 3
     with pytest.raises(Invalid, match="beam search forces"):
         Request(TOKENS).to_beam_search_params(3)
+
+
+@pytest.mark.parametrize("field", ["_eos_token_id", "_all_stop_token_ids"])
+def test_a_renamed_stop_condition_fails_at_startup(field):
+    params = sampling()
+    delattr(params, field)
+
+    with pytest.raises(gate.UnsupportedServer, match=f"has no {field}"):
+        admission.install(processor_class(), params, Invalid)
+
+
+def test_reordered_parameters_fail_at_startup():
+    kind = processor_class()
+    kind.process_inputs = lambda self, request_id, params, prompt: None
+
+    with pytest.raises(gate.UnsupportedServer, match="begins with the parameters self, request_id, params, prompt"):
+        admission.install(kind, sampling(), Invalid)

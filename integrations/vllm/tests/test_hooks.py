@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import importlib
+import importlib.util
 import sys
 from pathlib import Path
 from types import ModuleType
@@ -50,3 +51,33 @@ def test_the_wrapped_loader_keeps_its_methods(folder: Path) -> None:
     loader = sys.modules["hooked_source"].__loader__
     assert loader.get_source("hooked_source") == "value = 3\n"  # type: ignore[union-attr]
     assert module.__file__ == str(folder / "hooked_source.py")
+
+
+def test_looking_a_module_up_keeps_its_hook(folder):
+    (folder / "hooked_probed.py").write_text("value = 4\n")
+    seen = []
+    hooks.on_import("hooked_probed", lambda module: seen.append(module.value))
+
+    importlib.util.find_spec("hooked_probed")
+    importlib.import_module("hooked_probed")
+
+    assert seen == [4]
+
+
+def test_a_hook_that_refuses_a_module_refuses_it_again(folder):
+    (folder / "hooked_refused.py").write_text("")
+    hooks.on_import("hooked_refused", lambda module: module.missing)
+
+    for _ in range(2):
+        with pytest.raises(AttributeError, match="missing"):
+            importlib.import_module("hooked_refused")
+
+
+def test_a_hook_that_has_run_is_gone(folder):
+    (folder / "hooked_reloaded.py").write_text("value = 5\n")
+    seen = []
+    hooks.on_import("hooked_reloaded", lambda module: seen.append(module.value))
+
+    importlib.reload(importlib.import_module("hooked_reloaded"))
+
+    assert seen == [5]

@@ -142,12 +142,12 @@ def test_the_pass_log_holds_facts_and_times(folder: Path) -> None:
     assert facts["t_start_ns"] <= facts["t_end_ns"] and facts["force_ns"] >= 0
 
 
-def test_an_async_pass_ends_when_awaited(folder: Path) -> None:
-    runner = loaded()
+def test_an_async_pass_ends_when_awaited(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     final = SimpleNamespace(req_ids=["a"], sampled_token_ids=[[7]])
     later = SimpleNamespace(get_output=lambda: final)
-    inner = runner.reprise._native_tokens
-    runner.reprise._native_tokens = lambda grammar: (inner(grammar), later)[1]
+    inner = fake_vllm.Runner.sample_tokens
+    monkeypatch.setattr(fake_vllm.Runner, "sample_tokens", lambda self, grammar_output: (inner(self, grammar_output), later)[1])
+    runner = loaded()
     runner.schedule({"a": (4, 0, 4)})
     runner.execute_model(scheduled(4, {"a": {"reprise_tokens": [7]}}))
     out = runner.sample_tokens(None)
@@ -198,3 +198,13 @@ def test_the_status_says_what_is_armed_and_done(folder: Path) -> None:
     }
     assert report["counters"]["passes"] == 0
     assert status.of_worker(SimpleNamespace(model_runner=object())) == {"armed": None}
+
+
+@pytest.mark.parametrize("method", ["_model_forward", "_sample", "sample_tokens", "execute_model", "load_model"])
+def test_a_removed_method_is_blamed_on_the_version(monkeypatch, method):
+    monkeypatch.delattr(fake_vllm.Runner, method)
+    kind = type("Loaded", (fake_vllm.Runner,), {})
+
+    with pytest.raises(gate.UnsupportedServer, match=f"has no {method}, so this version of vLLM"):
+        attach.after_load(kind, RunnerV1)
+        kind().load_model()

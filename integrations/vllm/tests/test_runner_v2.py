@@ -106,3 +106,12 @@ def test_a_changed_runner_signature_is_rejected(folder: Path) -> None:
 
     with pytest.raises(gate.UnsupportedServer, match="no parameter scheduler_output"):
         loaded(Renamed)
+
+
+def test_a_moved_dummy_run_is_rejected(folder):
+    class Reordered(Runner):
+        def execute_model(self, scheduler_output, dummy_run=False, intermediate_tensors=None):
+            return None
+
+    with pytest.raises(gate.UnsupportedServer, match="begins with the parameters scheduler_output, dummy_run"):
+        loaded(Reordered)
