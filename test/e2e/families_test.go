@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/serverprocess"
 	"github.com/reprise-sim/reprise/internal/trace/experts"
 )
 
@@ -38,7 +39,7 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 		"TORCHDYNAMO_DISABLE=1", "OMP_NUM_THREADS=1", "PYTHONDONTWRITEBYTECODE=", "VLLM_CPU_KVCACHE_SPACE=1", "VLLM_ENABLE_V1_MULTIPROCESSING=0")
 
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, lastLines(string(out), 40))
+		t.Fatalf("%v\n%s", err, serverprocess.LastLines(string(out), 40))
 	}
 	t.Log("CPU time:", cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
 

@@ -8,8 +8,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/serverprocess"
 )
 
 // envFolder names the folder that keeps the installed server between runs.
@@ -90,12 +91,7 @@ func installServer() (string, error) {
 		return "", errNoPackages
 	}
 	if err != nil {
-		return "", fmt.Errorf("install into %s: %w\n%s", dir, err, lastLines(string(out), 20))
+		return "", fmt.Errorf("install into %s: %w\n%s", dir, err, serverprocess.LastLines(string(out), 20))
 	}
 	return dir, nil
-}
-
-func lastLines(text string, n int) string {
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }

@@ -18,11 +18,13 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/replay/record"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/serverprocess"
 )
 
 // recorderProcess is a running `reprise record`; to a client it is a server.
 type recorderProcess struct {
 	Server
+	cmd *exec.Cmd
 	out string
 }
 
@@ -32,7 +34,7 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderPro
 	if err != nil {
 		t.Fatal(err)
 	}
-	port, err := freePort()
+	port, err := serverprocess.FreePort()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +55,7 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderPro
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := awaitURL(ctx, r.URL+"/reprise/v1/status"); err != nil {
+	if err := serverprocess.AwaitURL(ctx, r.URL+"/reprise/v1/status"); err != nil {
 		t.Fatal(err)
 	}
 	return r

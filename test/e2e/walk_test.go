@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/serverprocess"
 )
 
 // The commands of docs/live.md run unchanged. A forced replay repeats the recorded work, a replay
@@ -66,7 +68,7 @@ func runLivePageCommands(t *testing.T, s *Server) (dir, said string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port, err := freePort()
+	port, err := serverprocess.FreePort()
 	if err != nil {
 		t.Fatal(err)
 	}

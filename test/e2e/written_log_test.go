@@ -36,7 +36,7 @@ func awaitSample(t *testing.T, s *Server) *enginelog.Log {
 			expect.Same(t, "status", r.status, http.StatusOK)
 		}
 	}
-	t.Fatalf("no periodic line was read:\n%s", s.logTail())
+	t.Fatalf("no periodic line was read:\n%s", s.process.LogTail())
 	return nil
 }
 
