@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# serve.sh FOLDER dense|moe|moe-v2|sglang PORT: one of the servers of the end-to-end tests, in the foreground.
+# serve.sh FOLDER dense|moe|moe-v2|sglang PORT [FLAG...]: one of the servers of the end-to-end tests, in the foreground.
 #
 #   dense    V1 runner, a KV pool for about one long request and a half, so that requests are preempted;
 #            it schedules by priority, and by arrival among equal ones; it has one slot for LoRA adapters,
@@ -12,15 +12,16 @@
 #            for two long requests, so that requests are retracted
 #
 # FOLDER comes from install.sh. The plug-ins read their settings from the environment
-# (the READMEs in integrations).
+# (the READMEs in integrations). Further flags go to vLLM, and override those below.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-if [ $# != 3 ]; then
+if [ $# -lt 3 ]; then
 	echo "serve.sh: want FOLDER dense|moe|moe-v2|sglang PORT" >&2
 	exit 2
 fi
 folder=$1 kind=$2 port=$3
+shift 3
 if [ ! -x "$folder/venv/bin/python" ]; then
 	echo "serve.sh: $folder: no server is installed there: want install.sh $folder before" >&2
 	exit 2
@@ -35,12 +36,12 @@ dense)
 	;;
 moe)
 	blocks=32
-	export PYTHONPATH=$here/async_cpu
+	export PYTHONPATH=$here/async_cpu${PYTHONPATH:+:$PYTHONPATH}
 	;;
 moe-v2)
 	more=(--enable-trace-replay --enable-return-routed-experts)
 	# Only this server may see the stand-in Triton backend (install.sh).
-	export VLLM_USE_V2_MODEL_RUNNER=1 TRITON_INTERPRET=1 PYTHONPATH=$folder/interp
+	export VLLM_USE_V2_MODEL_RUNNER=1 TRITON_INTERPRET=1 PYTHONPATH=$folder/interp${PYTHONPATH:+:$PYTHONPATH}
 	if [ "${NEWER_VLLM:-}" ]; then # its Python code with the installed CPU kernels
 		rm -rf "$NEWER_VLLM/cpu"
 		mkdir -p "$NEWER_VLLM"/cpu/{vllm,vllm.dist-info}
@@ -67,10 +68,10 @@ sglang)
 	;;
 esac
 
-export VLLM_CPU_KVCACHE_SPACE=1 VLLM_ENABLE_V1_MULTIPROCESSING=0 VLLM_PLUGINS=reprise,reprise_status
+export VLLM_CPU_KVCACHE_SPACE=1 VLLM_ENABLE_V1_MULTIPROCESSING=0 VLLM_PLUGINS=${VLLM_PLUGINS-reprise,reprise_status}
 exec "$folder/venv/bin/python" "$here/vllm/launch.py" \
 	--model "$folder/models/$model" --served-model-name tiny --host 127.0.0.1 --port "$port" \
 	--dtype float32 --enforce-eager --distributed-executor-backend uni \
 	--max-model-len 512 --block-size 32 --num-gpu-blocks-override "$blocks" \
 	--max-num-batched-tokens 128 --max-num-seqs 8 \
-	--enable-prompt-tokens-details --enable-per-request-metrics --enable-scale-out "${more[@]}"
+	--enable-prompt-tokens-details --enable-per-request-metrics --enable-scale-out "${more[@]}" "$@"
