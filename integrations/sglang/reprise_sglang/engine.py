@@ -57,6 +57,7 @@ class Engine:
         self._rows: list[int] = []
         self._ids: list[int] = []
         self._own_ns = 0
+        gate.require_attributes(req.Req, "update_finish_state")
         gate.require_parameters(req.Req.update_finish_state, "new_accepted_len")
         req.Req.reprise, req.Req.update_finish_state = calls.FREE, self._calls.finishing(req.Req.update_finish_state)
         around(scheduler, "init_req_max_new_tokens", self._arrive, "req")

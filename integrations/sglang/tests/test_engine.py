@@ -8,7 +8,7 @@ torch = pytest.importorskip("torch")
 import fake_sglang  # noqa: E402
 from fake_sglang import EOS, TopK, armed  # noqa: E402
 
-from reprise_sglang import engine  # noqa: E402
+from reprise_sglang import engine, selection  # noqa: E402
 from reprise_sglang.gate import UnsupportedServer  # noqa: E402
 
 
@@ -172,3 +172,10 @@ def test_one_rank_of_each_engine_writes_a_pass_log(now, monkeypatch, tmp_path):
     assert '"prefill":[],"decode_reqs":1,"decode_ctx_sum":4,"tokens":1' in (tmp_path / "passes.1.jsonl").read_text()
     now.is_scheduler_io_rank = lambda: False
     assert armed().reprise.passes is None
+
+
+def test_a_kernel_that_forces_nothing_stops_the_start(table, monkeypatch):
+    monkeypatch.setattr(selection, "for_device", lambda device: lambda rule, logits, weights, ids, forced: (weights, ids))
+
+    with pytest.raises(UnsupportedServer, match="kernel writes wrong experts"):
+        armed([TopK(1)])
