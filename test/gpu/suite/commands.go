@@ -53,11 +53,11 @@ func (r *modelRun) replayRepeatedly(ctx context.Context, s *server, name string,
 
 // simulate predicts a trace or a run for the timed servers.
 func (r *modelRun) simulate(ctx context.Context, s *server, name string, args ...string) (gjson.Result, error) {
-	return r.runReprise(ctx, s, name, slices.Concat([]string{"simulate"}, args, r.systemFlags(s))...)
+	return r.runReprise(ctx, s, name, slices.Concat([]string{"simulate"}, args, r.systemFlags())...)
 }
 
 // systemFlags describes a timed server to Reprise.
-func (r *modelRun) systemFlags(s *server) []string {
-	serverCommand := "vllm serve ./" + s.model.Name + " " + strings.Join(r.limitFlags(), " ")
+func (r *modelRun) systemFlags() []string {
+	serverCommand := "vllm serve ../" + modelFolder + " " + strings.Join(r.limitFlags(), " ")
 	return slices.Concat([]string{"--gpu", r.GPU.Name, "--server-command", serverCommand}, r.PredictionFlags)
 }

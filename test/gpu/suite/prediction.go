@@ -28,9 +28,6 @@ const (
 	predictionReference = "error before, after fit"
 )
 
-// evenRouting is how dummy weights choose their experts.
-var evenRouting = words("--set latency.routing=uniform")
-
 // measuredLoad is a replay on the plain server.
 type measuredLoad struct {
 	name    string // of its run
@@ -123,7 +120,7 @@ func (r *modelRun) measureLoads(ctx context.Context, s *server) ([]measuredLoad,
 // fit runs "fit --target". A fit may refuse the times that it has measured, which is a result and no failure.
 func (r *modelRun) fit(ctx context.Context, s *server) (isFitted bool, err error) {
 	flags := words("fit --target %s --concurrency %d --out %s", s.url, r.Loads.Prediction.FitClients, fittedFile)
-	_, err = r.runReprise(ctx, s, "fit", slices.Concat(flags, r.systemFlags(s), evenRouting)...)
+	_, err = r.runReprise(ctx, s, "fit", slices.Concat(flags, r.systemFlags(), r.routingFlags())...)
 	if err == nil {
 		r.set(cacheSection, "fit", "", "written")
 		return true, nil
@@ -140,7 +137,7 @@ func (r *modelRun) fit(ctx context.Context, s *server) (isFitted bool, err error
 
 // predict simulates the requests of a run without the fit, and with it if there is one.
 func (r *modelRun) predict(ctx context.Context, s *server, runName string, isFitted bool) ([]gjson.Result, error) {
-	flags := append([]string{runName}, evenRouting...)
+	flags := append([]string{runName}, r.routingFlags()...)
 	before, err := r.simulate(ctx, s, runName+"-predicted", flags...)
 	if err != nil || !isFitted {
 		return []gjson.Result{before}, err
@@ -148,6 +145,14 @@ func (r *modelRun) predict(ctx context.Context, s *server, runName string, isFit
 
 	after, err := r.simulate(ctx, s, runName+"-fitted", append(flags, "--fitted", fittedFile)...)
 	return []gjson.Result{before, after}, err
+}
+
+// routingFlags say that dummy weights choose their experts evenly.
+func (r *modelRun) routingFlags() []string {
+	if !r.model.MoE() {
+		return nil
+	}
+	return words("--set latency.routing=uniform")
 }
 
 func (r *modelRun) addCache(measuredTokens float64, predictions []gjson.Result) {

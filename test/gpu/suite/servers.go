@@ -32,6 +32,8 @@ const (
 	Plain Role = "plain"
 )
 
+const modelFolder = "model"
+
 // Launch describes a server to start.
 type Launch struct {
 	Role     Role
@@ -47,6 +49,7 @@ type server struct {
 	model     *arch.Model
 	url       string
 	dir       string // for its log and its runs
+	modelDir  string
 	routesDir string
 }
 
@@ -68,16 +71,23 @@ func (r *modelRun) startServer(role Role) (*server, error) {
 	}
 
 	s := &server{
-		role:      role,
-		model:     r.model,
-		url:       "http://127.0.0.1:" + strconv.Itoa(port),
-		dir:       filepath.Join(r.dir, string(role)),
+		role:  role,
+		model: r.model,
+		url:   "http://127.0.0.1:" + strconv.Itoa(port),
+		dir:   filepath.Join(r.dir, string(role)),
+		// vLLM's cache of compiled models is keyed by the path, so the timed servers share one.
+		modelDir:  filepath.Join(r.dir, modelFolder),
 		routesDir: filepath.Join(r.scratchDir, string(role)),
 	}
 	if role == Checking {
 		s.model = textModel(r.model, layerPeriod)
+		s.modelDir = filepath.Join(s.dir, modelFolder)
 	}
-	if err := writeModelFiles(s.modelDir(), s.model); err != nil {
+
+	if err := os.MkdirAll(s.dir, 0o755); err != nil {
+		return nil, err
+	}
+	if err := writeModelFiles(s.modelDir, s.model); err != nil {
 		return nil, err
 	}
 
@@ -86,13 +96,11 @@ func (r *modelRun) startServer(role Role) (*server, error) {
 		return nil, err
 	}
 
-	cmd := r.Command(Launch{Role: role, ModelDir: s.modelDir(), Port: port, Flags: r.serverFlags(s, port)})
+	cmd := r.Command(Launch{Role: role, ModelDir: s.modelDir, Port: port, Flags: r.serverFlags(s, port)})
 	cmd.Env = slices.Concat(os.Environ(), offlineEnv, pluginEnv)
 	s.Process, err = serverprocess.Start(cmd, filepath.Join(s.dir, "server.log"))
 	return s, err
 }
-
-func (s *server) modelDir() string { return filepath.Join(s.dir, s.model.Name) }
 
 func (s *server) passLogPath() string { return filepath.Join(s.dir, "passes.jsonl") }
 
