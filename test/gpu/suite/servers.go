@@ -121,7 +121,7 @@ func (r *modelRun) serverFlags(s *server, port int) []string {
 	// With a stated cache, the utilization only says how much memory must be free at the start.
 	common = append(common, words("--enable-trace-replay --enable-scale-out --gpu-memory-utilization 0.05")...)
 	if s.role == Forcing {
-		return slices.Concat(common, r.limitFlags(), words("--kv-cache-memory-bytes %.0f", r.GPU.Memory/10))
+		return slices.Concat(common, r.limitFlags(), words("--kv-cache-memory-bytes %.0f", r.forcingCacheBytes()))
 	}
 
 	// The graphs cover the decode steps and the short prompts. Longer passes run without one, as by default.
@@ -136,6 +136,12 @@ func (r *modelRun) serverFlags(s *server, port int) []string {
 		flags = append(flags, "--enable-return-routed-experts")
 	}
 	return flags
+}
+
+// forcingCacheBytes returns the size of the forcing server's cache. vLLM does not start unless that holds a request of
+// the whole context and a reserved block. A tenth of the memory also gives a hybrid model a block for each of MaxSeqs.
+func (r *modelRun) forcingCacheBytes() float64 {
+	return max(r.GPU.Memory/10, 1.1*float64(requestCacheBytes(r.model, r.Loads.Context)))
 }
 
 // pluginEnv returns the variables that give a server the plug-in of this checkout, or keep an installed one from it.

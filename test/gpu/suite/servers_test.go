@@ -1,0 +1,43 @@
+//go:build linux
+
+package suite
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/models/hardware"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func runOn(t *testing.T, gpuName, modelName string) *modelRun {
+	t.Helper()
+	gpu, err := hardware.Find(gpuName)
+	expect.NoError(t, err)
+
+	models, err := ModelsFor(gpu, []string{modelName})
+	expect.NoError(t, err)
+	return &modelRun{Options: Options{GPU: gpu, Loads: GPULoads}, model: models[0]}
+}
+
+// flagValue returns the value of a server's flag, or "" if the server lacks it.
+func flagValue(run *modelRun, role Role, flag string) string {
+	flags := run.serverFlags(&server{role: role, model: run.model}, 0)
+	if i := slices.Index(flags, flag); i >= 0 {
+		return flags[i+1]
+	}
+	return ""
+}
+
+func TestTheForcingCacheHoldsAWholeContext(t *testing.T) {
+	for _, gpu := range hardware.All() {
+		run := runOn(t, gpu.Name, "qwen3-8b")
+		cacheBytes, err := strconv.Atoi(flagValue(run, Forcing, "--kv-cache-memory-bytes"))
+		expect.NoError(t, err)
+
+		// A token has 4,096 bytes in each layer, and vLLM reserves a block of 16 tokens.
+		neededBytes := (32768 + 16) * 4096 * run.model.Depth()
+		expect.Equal(t, gpu.Name+" has enough", cacheBytes >= neededBytes, true)
+	}
+}
