@@ -117,7 +117,7 @@ func (r *modelRun) serverFlags(s *server, port int) []string {
 		return slices.Concat(common, r.limitFlags())
 	}
 
-	// The other two servers start side by side, so neither may size its cache by the free memory.
+	// The other two servers may start side by side, so neither may size its cache by the free memory.
 	// With a stated cache, the utilization only says how much memory must be free at the start.
 	common = append(common, words("--enable-trace-replay --enable-scale-out --gpu-memory-utilization 0.05")...)
 	if s.role == Forcing {
@@ -142,6 +142,16 @@ func (r *modelRun) serverFlags(s *server, port int) []string {
 // the whole context and a reserved block. A tenth of the memory also gives a hybrid model a block for each of MaxSeqs.
 func (r *modelRun) forcingCacheBytes() float64 {
 	return max(r.GPU.Memory/10, 1.1*float64(requestCacheBytes(r.model, r.Loads.Context)))
+}
+
+// hasRoomForTwoServers reports whether the forcing server and the checking one fit the GPU together.
+func (r *modelRun) hasRoomForTwoServers() bool {
+	// This is a generous guess for a server's CUDA context, activations and graphs.
+	const overheadBytes = 3e9
+
+	forcingBytes := weightBytes(r.model) + r.forcingCacheBytes() + overheadBytes
+	checkingBytes := weightBytes(textModel(r.model, layerPeriod)) + overheadBytes
+	return forcingBytes+checkingBytes <= r.GPU.Memory
 }
 
 // pluginEnv returns the variables that give a server the plug-in of this checkout, or keep an installed one from it.

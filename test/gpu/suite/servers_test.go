@@ -41,3 +41,10 @@ func TestTheForcingCacheHoldsAWholeContext(t *testing.T) {
 		expect.Equal(t, gpu.Name+" has enough", cacheBytes >= neededBytes, true)
 	}
 }
+
+func TestTwoServersStartTogetherOnlyIfBothFit(t *testing.T) {
+	// Four layers of the hybrid model have 8.7 GB. Twice that exceeds an RTX 4080, and with a cache it nearly fills an L4.
+	for gpuName, want := range map[string]bool{"h200-sxm": true, "h100-sxm": true, "l4": false, "rtx-4080": false} {
+		expect.Equal(t, gpuName, runOn(t, gpuName, "qwen3.6-35b-a3b").hasRoomForTwoServers(), want)
+	}
+}

@@ -100,14 +100,22 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 	}
 	defer os.RemoveAll(r.scratchDir)
 
-	// A start takes most of the time. The forcing server starts during the check of exactness, which times nothing.
+	// A start takes most of the time. So the forcing server starts during the check of exactness, which times nothing,
+	// if the GPU has room for both.
+	var exactnessErr error
+	if !r.hasRoomForTwoServers() {
+		exactnessErr = r.checkExactness(ctx)
+	}
+
 	forcing, err := r.startServer(Forcing)
 	if err != nil {
-		return err
+		return errors.Join(exactnessErr, err)
 	}
 	defer forcing.Stop()
 
-	exactnessErr := r.checkExactness(ctx)
+	if r.hasRoomForTwoServers() {
+		exactnessErr = r.checkExactness(ctx)
+	}
 	forcedSteps, forcingErr := r.measureForcing(ctx, forcing)
 	forcing.Stop()
 
