@@ -113,6 +113,13 @@ func (r *modelRun) limitFlags() []string {
 func (r *modelRun) serverFlags(s *server, port int) []string {
 	common := words("--served-model-name %s --load-format dummy --host 127.0.0.1 --port %d", s.model.Name, port)
 	common = append(common, "--disable-uvicorn-access-log", "--enable-prompt-tokens-details")
+
+	// On these GPUs vLLM prefers TRT-LLM's kernel, which routes internally (fused_moe/oracle/unquantized.py).
+	// The plain server changes its kernel too, since it is the baseline for the cost of forcing.
+	if s.model.MoE() && r.GPU.Generation == "blackwell" {
+		common = append(common, "--moe-backend", "triton")
+	}
+
 	if s.role == Plain {
 		return slices.Concat(common, r.limitFlags())
 	}

@@ -48,3 +48,13 @@ func TestTwoServersStartTogetherOnlyIfBothFit(t *testing.T) {
 		expect.Equal(t, gpuName, runOn(t, gpuName, "qwen3.6-35b-a3b").hasRoomForTwoServers(), want)
 	}
 }
+
+func TestOnlyDataCentreBlackwellGPUsGetAnotherMoEKernel(t *testing.T) {
+	for gpuName, want := range map[string]string{"b200-sxm": "triton", "gb300": "triton", "rtx-5090": "", "h200-sxm": ""} {
+		run := runOn(t, gpuName, "qwen3-30b-a3b")
+
+		for _, role := range []Role{Checking, Forcing, Plain} {
+			expect.Equal(t, gpuName+", "+string(role), flagValue(run, role, "--moe-backend"), want)
+		}
+	}
+}
