@@ -129,8 +129,10 @@ func AwaitURL(ctx context.Context, url string) error {
 func FreePort() (port int, err error) {
 	for range 100 {
 		port = 10000 + rand.IntN(20000)
+
 		var listener net.Listener
-		if listener, err = net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
+		listener, err = net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		if err == nil {
 			return port, listener.Close()
 		}
 	}

@@ -64,7 +64,8 @@ func (r *modelRun) checkExactness(ctx context.Context) error {
 
 	// The plug-in has written all of its log when the server has ended.
 	s.Stop()
-	if result.chunkedPasses, err = countChunkedPasses(s.passLogPath()); err != nil {
+	result.chunkedPasses, err = countChunkedPasses(s.passLogPath())
+	if err != nil {
 		return err
 	}
 

@@ -95,7 +95,9 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		return err
 	}
-	if r.scratchDir, err = os.MkdirTemp("", "reprise-gpu-"); err != nil {
+
+	r.scratchDir, err = os.MkdirTemp("", "reprise-gpu-")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(r.scratchDir)
