@@ -20,12 +20,8 @@ type exactness struct {
 }
 
 // checkExactness forces random tokens and experts on a server that must chunk the prompts and preempt the calls.
-// The replay compares each id that the server returns with the recording.
-func (r *modelRun) checkExactness(ctx context.Context) error {
-	s, err := r.startServer(Checking)
-	if err != nil {
-		return err
-	}
+// The replay compares each id that the server returns with the recording. It stops the server.
+func (r *modelRun) checkExactness(ctx context.Context, s *server) error {
 	defer s.Stop()
 	if err := r.awaitServer(ctx, s); err != nil {
 		return err

@@ -102,11 +102,16 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 	}
 	defer os.RemoveAll(r.scratchDir)
 
-	// A start takes most of the time. So the forcing server starts during the check of exactness, which times nothing,
-	// if the GPU has room for both.
+	checking, err := r.startServer(Checking)
+	if err != nil {
+		return err
+	}
+	defer checking.Stop()
+
+	// A start takes most of the time, so the forcing server starts beside the checking one if the GPU has room for both.
 	var exactnessErr error
 	if !r.hasRoomForTwoServers() {
-		exactnessErr = r.checkExactness(ctx)
+		exactnessErr = r.checkExactness(ctx, checking)
 	}
 
 	forcing, err := r.startServer(Forcing)
@@ -115,10 +120,16 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 	}
 	defer forcing.Stop()
 
+	// A server times its kernels as it starts, to choose among them. So the check's load waits until it is ready.
+	forcingErr := r.awaitServer(ctx, forcing)
 	if r.hasRoomForTwoServers() {
-		exactnessErr = r.checkExactness(ctx)
+		exactnessErr = r.checkExactness(ctx, checking)
 	}
-	forcedSteps, forcingErr := r.measureForcing(ctx, forcing)
+
+	var forcedSteps []decodeStep
+	if forcingErr == nil {
+		forcedSteps, forcingErr = r.measureForcing(ctx, forcing)
+	}
 	forcing.Stop()
 
 	plainErr := r.measurePlainServer(ctx, forcedSteps)
@@ -132,10 +143,6 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 
 // measureForcing times the server that forces tokens and experts.
 func (r *modelRun) measureForcing(ctx context.Context, forcing *server) ([]decodeStep, error) {
-	if err := r.awaitServer(ctx, forcing); err != nil {
-		return nil, err
-	}
-
 	steps, err := r.timeDecodeSteps(ctx, forcing, r.forcingModes())
 	if err != nil {
 		return nil, err
