@@ -24,6 +24,7 @@ type setupChoice struct {
 	best    *setupResult   // nil if none passes
 	passing []*setupResult // in the order of the ranking's trials
 	ranking *ranking.Ranking
+	isJob   bool // the ranking's figure [ranking.GPUs] then holds GPU-hours
 }
 
 // passes reports whether a setup meets the SLO at a speed that no measurement contradicts.
@@ -33,7 +34,7 @@ func (cf *checkedForm) passes(setup *setupResult) bool {
 
 // chooseAmong ranks the setups that pass.
 func (cf *checkedForm) chooseAmong(setups []*setupResult) setupChoice {
-	choice := setupChoice{passing: lists.Filter(setups, cf.passes)}
+	choice := setupChoice{passing: lists.Filter(setups, cf.passes), isJob: cf.isBatch()}
 	if len(choice.passing) == 0 {
 		return choice
 	}
@@ -77,7 +78,8 @@ func (r *setupResult) rowAtUserLoad() study.DetailedRecord {
 	}
 
 	trial := r.trialAtUserLoad()
-	numbersByColumn := map[string]*float64{"gpus": trial.GPUs, "usd_per_hour": trial.USDPerHour}
+	_, size := r.cost() // the card shows it as the cost if there is no price
+	numbersByColumn := map[string]*float64{"gpus": &size, "usd_per_hour": trial.USDPerHour}
 	if trial.Job != nil {
 		numbersByColumn[summarykey.USD] = trial.Job.USD
 	}
@@ -101,6 +103,9 @@ func (c *setupChoice) costText(trial *ranking.Trial) string {
 	cost := trial.Value(c.ranking.Cost)
 	switch c.ranking.Cost {
 	case ranking.GPUs:
+		if c.isJob {
+			return human.Short(cost) + "\u00a0GPU-hours"
+		}
 		return formatGPUs(cost) + "\u00a0" + page.Plural(cost, "GPU")
 	case ranking.HourlyCost:
 		return page.Dollars(cost) + " an hour"
@@ -126,8 +131,12 @@ func (c *setupChoice) describe(form *checkedForm) string {
 	switch byPrice := c.ranking.Cost != ranking.GPUs; {
 	case len(cheapest) > 1 && byPrice:
 		lead = " tie for the lowest cost"
+	case len(cheapest) > 1 && c.isJob:
+		lead = " tie for the least GPU time"
 	case len(cheapest) > 1:
 		lead = " tie for the fewest GPUs"
+	case !byPrice && c.isJob:
+		lead = " needs the least GPU time"
 	case !byPrice:
 		lead = " has the fewest GPUs"
 	}
@@ -162,7 +171,7 @@ func (c *setupChoice) doubtLead(form *checkedForm) string {
 	var names []string
 	for _, trial := range c.contenders() {
 		rival := c.passing[trial.Index]
-		isPredicted := cost == ranking.JobCost || best.isAutoscaled() || rival.isAutoscaled()
+		isPredicted := c.isJob || best.isAutoscaled() || rival.isAutoscaled()
 		if !isPredicted || c.costText(trial) == c.costText(chosen) {
 			continue
 		}

@@ -76,3 +76,24 @@ func TestTheHeadlineChoosesAsASweepDoes(t *testing.T) {
 		expect.Says(t, c.name, visibleText(got["headline"]), c.want)
 	}
 }
+
+func TestAJobWithoutPricesGoesToTheLeastGPUTime(t *testing.T) {
+	jobJSON := func(gpus, gpuHours float64) string {
+		trial := fmt.Sprintf(`"status":"ok","meets":true,"gpus":%g`, gpus)
+		return fmt.Sprintf(`{"deployments":[{"model":"m"}],"rows":[{"num_requests":1000,%s}],
+			"points":[{"purpose":"given","job":{"end_ms":%g,"gpu_hours":%g},%[1]s}]}`, trial, 3.6e6*gpuHours/gpus, gpuHours)
+	}
+
+	for gpuHoursOfB, want := range map[float64]string{
+		1:    "Setup B*B needs the least GPU time.",
+		1.98: "Setup B*The lead over A is within the prediction error.",
+		2:    "A and B tie for the least GPU time.",
+		4:    "Setup A*A needs the least GPU time.",
+	} {
+		sweepsByArg := map[string]string{"--gpu=h100-sxm": jobJSON(1, 2), "--gpu=l4": jobJSON(2, gpuHoursOfB)}
+
+		got := startServer(t, fakeSearchRunner("", sweepsByArg)).postForm("/answer", "b.gpu", "l4", "axis", "batch", "count", "1000")
+
+		expect.Says(t, fmt.Sprint(gpuHoursOfB), visibleText(got["headline"]), want)
+	}
+}
