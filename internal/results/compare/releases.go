@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
@@ -37,6 +38,8 @@ func (c *comparison) describeMeasuringChange(base, new *comparedRun) string {
 		return "only one has a warm-up. " + remedy
 	case base.Measured().Windowed != new.Measured().Windowed:
 		return "only one is measured in a window. " + remedy
+	case onlyOneHasPilotedStart(base, new):
+		return "a pilot run has chosen the starting size of only one. " + remedy
 	case base.hasGeneratedTraffic() && new.hasGeneratedTraffic() && !slices.Equal(c.seedsOf(0), c.seedsOf(1)):
 		if seeds := c.seedsOf(0); len(seeds) == 1 {
 			return fmt.Sprintf("their traffic has different seeds. %s, or give the new side --seed %d", remedy, seeds[0])
@@ -44,6 +47,25 @@ func (c *comparison) describeMeasuringChange(base, new *comparedRun) string {
 		return "their traffic has different seeds. " + remedy
 	}
 	return ""
+}
+
+// onlyOneHasPilotedStart reports whether autoscaled pools with stated start-up times began at different sizes, of which a
+// pilot run chose just one. Like a warm-up, a pilot spares the figures a cold start.
+func onlyOneHasPilotedStart(base, new *comparedRun) bool {
+	basePools := base.Deployments()
+	newPools := new.Deployments()
+	if !base.statesStartupTime() || !new.statesStartupTime() || len(basePools) != len(newPools) {
+		return false
+	}
+
+	return !slices.EqualFunc(basePools, newPools, func(a, b metrics.Deployment) bool {
+		return a.Instances == b.Instances || a.InstancesAssumed == b.InstancesAssumed
+	})
+}
+
+func (r *comparedRun) statesStartupTime() bool {
+	const startupKey = "cluster.scaling.startup_ms"
+	return r.Setting(startupKey).Num > 0 && !r.isDerived(startupKey)
 }
 
 func (r *comparedRun) hasGeneratedTraffic() bool {

@@ -3,6 +3,7 @@ package compare
 import (
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
@@ -78,4 +79,31 @@ func TestSeveralSeedsAreGatedAcrossReleasesIfBothSidesHaveThem(t *testing.T) {
 
 	expect.Equal(t, "the same seeds", same.GateOutcome(), Passed)
 	expect.Equal(t, "other seeds", other.GateOutcome(), Undecided)
+}
+
+func TestAPilotedStartIsNotGatedAgainstAnotherReleasesColdStart(t *testing.T) {
+	run := func(version string, instances int, isPiloted bool) runFixture {
+		return runFixture{
+			version: version,
+			config:  `{"cluster": {"scaling": {"policy": "slo", "startup_ms": 180000}}}`,
+			pool:    &metrics.Deployment{Instances: instances, InstancesAssumed: isPiloted},
+		}
+	}
+	piloted := run("0.20.0", 4, true)
+	gate := Options{Gates: []Gate{{Key: "p90_ttft", Limit: 0.1}}}
+
+	for name, test := range map[string]struct {
+		base runFixture
+		want Outcome
+	}{
+		"a cold start":         {run("0.19.0", 1, false), Undecided},
+		"the same size":        {run("0.19.0", 4, false), Passed},
+		"another piloted size": {run("0.21.0", 3, true), Passed},
+		"one release":          {run("0.20.0", 1, false), Passed},
+	} {
+		result, err := compareFixturePair(t, test.base, piloted, gate)
+
+		expect.NoError(t, err)
+		expect.Equal(t, name, result.GateOutcome(), test.want)
+	}
 }
