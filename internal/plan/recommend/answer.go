@@ -136,6 +136,11 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 		return nil, err
 	}
 
+	answer.MissedLog, err = s.missedLog(answer)
+	if err != nil {
+		return nil, err
+	}
+
 	answer.addAutoscaledFindings()
 	answer.Findings.Join(slices.Concat(sp.Findings(), sp.Scope().RemovedChanges())...)
 	answer.Results = sel.Results()

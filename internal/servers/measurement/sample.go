@@ -73,6 +73,30 @@ func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
 	})
 }
 
+// JudgeLog checks the measured times of a trace against an SLO without a simulation, so only the measured side of the
+// result means anything. It returns nil if the trace has no plausible times.
+func JudgeLog(t trace.Trace, sla *metrics.SLA) (*metrics.Logged, error) {
+	if t.Report().Measured == 0 {
+		return nil, nil
+	}
+
+	sample, err := NewSample(t, sla)
+	if err != nil {
+		return nil, err
+	}
+	err = eachCall(t, func(c timedCall) error {
+		row := metrics.Row{Status: metrics.Completed, RequestedTokens: c.OutputTokens, OutputTokens: c.OutputTokens}
+		row.Request = c.ID
+		row.Class = c.Class()
+		sample.Add(&row)
+		return nil
+	})
+
+	var summary metrics.Summary
+	sample.Describe(&summary, false)
+	return summary.Logged, err
+}
+
 // Add takes a simulated request that has ended.
 func (s *Sample) Add(r *metrics.Row) {
 	logged, ok := s.loggedByHash[token.Identity(r.Request)]

@@ -11,7 +11,11 @@ import (
 func MarginRemarks(r *study.Recommendation) string { return marginRemarks(r, onPage) }
 
 func marginRemarks(r *study.Recommendation, medium outputMedium) string {
-	remarks := describeDoubtedFit(r.DoubtedFit, medium)
+	remarks := human.Join(" ", describeDoubtedFit(r.DoubtedFit, medium), r.MissedLog.Sentence())
+	if r.MissedLog != nil && r.MissedLog.NeedsToday {
+		remarks += medium.hint(" To size the answer by those times, give today's fleet with --instances or --deployment.")
+	}
+
 	slowdown := r.MeasuredSlowdown
 	if slowdown == nil {
 		return remarks
@@ -60,11 +64,16 @@ func describeMeasuredSlowdown(r *study.Recommendation, slowdown *study.MeasuredS
 	}
 
 	consequence := "the answer is too small"
-	if r.Best != nil && slowdown.NeedsFleet() && holdsIfSlower(r, sensitivityTo(slowdown)) {
+	if HoldsIfThatSlow(r, slowdown) {
 		consequence = "this fleet is still enough"
 	}
 	return fmt.Sprintf("The TPOT in %s is %.2f times that predicted for %s. That was not used, because %s. If today's servers really are that slow, %s.",
 		source, slowdown.TPOTRatio, today, WhyNotCovered(slowdown), consequence)
+}
+
+// HoldsIfThatSlow reports whether the best fleet is also the one for a slowdown that its margin does not cover.
+func HoldsIfThatSlow(r *study.Recommendation, slowdown *study.MeasuredSlowdown) bool {
+	return r.Best != nil && slowdown.NeedsFleet() && holdsIfSlower(r, sensitivityTo(slowdown))
 }
 
 // WhyNotCovered says in a clause why a slowdown has not become the margin.

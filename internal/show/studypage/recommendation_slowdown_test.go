@@ -25,6 +25,11 @@ func TestTheOpeningNamesTheEvidenceThatTheMarginHasAndLacks(t *testing.T) {
 			want:   "is not sized for the uncorrected speed*no fleet was found with a margin of 41",
 		},
 		{
+			name:   "a log that misses the SLO",
+			answer: study.Recommendation{MissedLog: &study.MissedLog{Attainment: new(0.032), NeedsToday: true}},
+			want:   "your log misses the SLO: 3.2 % of its requests met it.*--instances",
+		},
+		{
 			name: "a new log in doubt beside an earlier margin",
 			answer: study.Recommendation{
 				MeasuredSlowdown: &study.MeasuredSlowdown{TPOTRatio: 2, Doubt: study.FitRefused, Earlier: earlier},
