@@ -53,6 +53,7 @@ type traceCheck struct {
 	Tasks       int   `json:"tasks"`
 	Calls       int   `json:"calls"`
 	Untimed     int   `json:"untimed_tasks"`
+	Measured    int   `json:"measured_calls,omitempty"` // those with a latency
 	OutOfOrder  int   `json:"rows_out_of_order"`
 	InputTokens int64 `json:"input_tokens"`
 	Output      int64 `json:"output_tokens"`
@@ -102,7 +103,7 @@ func newTraceCheck(t trace.Trace) traceCheck {
 			NotRead:    report.NotRead,
 		},
 		Tasks: report.Tasks, Calls: report.Calls, Untimed: report.Untimed, OutOfOrder: report.OutOfOrder,
-		InputTokens: report.InputTokens, Output: report.OutputTokens,
+		Measured: report.Measured, InputTokens: report.InputTokens, Output: report.OutputTokens,
 
 		// Only the readers of logs and metrics sum up their assumptions. A log's own ids are global.
 		infersPrefixes: report.Summary != "" && header.IDs != trace.IDsGlobal,

@@ -87,6 +87,8 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 	style, text := styleBad, "Misses the SLO"
 	if r.lacksVerdict() || form.isContradicted(r) {
 		style, text = styleUnknown, "No verdict"
+	} else if form.isMissedInLog(r) {
+		style, text = styleUnknown, "Met in the simulation, missed in your log"
 	} else if r.meetsSLO() {
 		style, text = styleGood, "Meets the SLO"
 	}

@@ -37,6 +37,7 @@ type upload struct {
 
 	numTasks, numCalls int  // of a log
 	lacksTimes         bool // the log lacks arrival times
+	hasMeasuredTimes   bool // the log has latencies, or may have them
 
 	// If some of a log's columns are not recognized, columns has the names of its columns, and missingRoles has the
 	// roles, such as "time", for which no column was found.

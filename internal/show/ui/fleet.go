@@ -57,6 +57,7 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 	}
 
 	form.speed = s.fitMeasurements(ctx, form, s.compareMeasurements(ctx, form, cards[0]))
+	form.speed = s.fitLog(ctx, form, form.speed)
 
 	// The searches run one after another, so that a search can be skipped if it cannot beat the best fleet so far.
 	outcome := searchOutcome{checkedForm: form, cards: cards}
@@ -73,7 +74,7 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 
 		outcome.searches = append(outcome.searches, search)
 		progress := searchProgress{setupLetter: search.setupLetter, priorBestSize: bestSize, priorBestCost: bestCost}
-		s.runSearch(ctx, search, func(e study.Event) {
+		s.searchWithMargin(ctx, search, func(e study.Event) {
 			send(domUpdates{"trials": progress.applyEvent(e)})
 		})
 		if search.hasWinner() {
@@ -292,7 +293,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	if w := outcome.winnerOf(best); w != nil {
 		content = append(content, paragraph(outcome.measurementText(w.search)))
 		switch headline := studypage.RecommendationHeadline(&w.search.recommendation); {
-		case w.search.mayBeTooSmall():
+		case outcome.isUnsized(w.search):
 			title += ", but it is not sized for the speed that you measured"
 		case outcome.isBatch(): // the page ranks a batch by the cost of the whole job, so that cost stays in the title
 			content = append(content, paragraph(headline+"."))

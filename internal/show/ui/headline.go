@@ -67,6 +67,7 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 		form.modelDisplayName(setup.letter, setup.deployments[0].Model),
 		form.get(weightsField.forSetup(setup.letter)))
 	basis := human.Join(" ", "Simulated for "+model+form.speedBasis(setup)+".", form.sharedContextText())
+	basis = human.Join(" ", form.speed.log.missed.Sentence(), basis)
 
 	switch {
 	case setup.meetsSLO() && form.isContradicted(setup):
@@ -84,10 +85,15 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	}
 
 	title := fleet + " can serve " + load + priceText(trial.USDPerHour, trial.Job)
+	setupRemarks := human.Join(" ", setup.headline, setup.capacityCostText(form))
+	if form.isMissedInLog(setup) {
+		title = fleet + " meets the SLO at " + load + " in the simulation, but your log misses it"
+		setupRemarks = ""
+	}
 	if len(setups) > 1 {
 		basis += " " + choice.describe(form)
 	}
-	return headlineText(title, human.Join(" ", setup.headline, setup.capacityCostText(form), basis))
+	return headlineText(title, human.Join(" ", setupRemarks, basis))
 }
 
 // renderContradiction returns the headline for a first setup that a measurement contradicts.

@@ -47,6 +47,20 @@ func (s *fleetSearch) mayBeTooSmall() bool {
 	return s.ignoresSlowdown() || (ofLog != nil && !ofLog.IsCovered())
 }
 
+// isUnsized reports whether the answer's search has ignored a slowdown at which its fleet is not known to be enough.
+func (o *searchOutcome) isUnsized(search *fleetSearch) bool {
+	rec := &search.recommendation
+	ofLog := rec.MeasuredSlowdown
+	isShortForLog := ofLog != nil && !ofLog.IsCovered() && !studypage.HoldsIfThatSlow(rec, ofLog)
+	return isShortForLog || (search.ignoresSlowdown() && !o.slowerSearchFinds(rec.Best))
+}
+
+// slowerSearchFinds reports whether the search for the measured speed has ended with a fleet, which may be nil.
+func (o *searchOutcome) slowerSearchFinds(fleet *study.Fleet) bool {
+	slower := o.slowerSearch
+	return fleet != nil && slower != nil && slower.hasWinner() && slower.recommendation.Best.System == fleet.System
+}
+
 // needsNoMargin reports whether a search that has run takes the speed of its setup as it is.
 func (s *fleetSearch) needsNoMargin() bool {
 	rec := &s.recommendation
@@ -57,6 +71,18 @@ func (s *fleetSearch) needsNoMargin() bool {
 func (s *fleetSearch) gaveUpMargin() bool {
 	dropped := s.recommendation.DroppedMargin
 	return dropped != nil && dropped.Reason == study.NoFleetHolds
+}
+
+// searchWithMargin runs a search. As in the terminal, a measured margin gives way to the default if no fleet holds with it.
+func (s *Server) searchWithMargin(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) {
+	s.runSearch(ctx, search, onEvent)
+
+	hasMeasuredMargin := search.statedMargin() != search.form.get(marginField)
+	if hasMeasuredMargin && search.err == nil && search.recommendation.Best == nil {
+		search.slowdown.Objection = study.NoFleetHolds
+		search.recommendation = study.Recommendation{}
+		s.runSearch(ctx, search, onEvent)
+	}
 }
 
 // searchForSlowServers repeats a search with the margin of a slowdown that it has ignored. It returns nil if there is none
@@ -82,8 +108,9 @@ func (o *searchOutcome) measurementText(search *fleetSearch) string {
 	case search.ignoresSlowdown():
 		return human.Join(" ", text, o.ignoredSlowdownText(search))
 	case slowdown != nil && o.get(marginField) == "":
-		return fmt.Sprintf("The margin comes from %s: your servers are %s\u00a0%% slower than predicted if setup A describes them.",
+		origin := fmt.Sprintf("The margin comes from %s: your servers are %s\u00a0%% slower than predicted if setup A describes them.",
 			source, formatPercent(*slowdown.Margin))
+		return human.Join(" ", search.recommendation.MissedLog.Sentence(), origin)
 	}
 	return text
 }
@@ -98,7 +125,7 @@ func (o *searchOutcome) ignoredSlowdownText(search *fleetSearch) string {
 	}
 
 	reason := "no margin can be so large"
-	if slowdown.Doubt != "" {
+	if !slowdown.IsCovered() {
 		reason = studypage.WhyNotCovered(slowdown)
 	} else if o.get(marginField) != "" {
 		reason = "you have entered a smaller margin"
@@ -109,7 +136,7 @@ func (o *searchOutcome) ignoredSlowdownText(search *fleetSearch) string {
 	case slower == nil || slower.err != nil:
 	case !slower.hasWinner():
 		consequence = "the answer is too small, and no fleet was found for them"
-	case slower.recommendation.Best.System == search.recommendation.Best.System:
+	case o.slowerSearchFinds(search.recommendation.Best):
 		consequence = "this fleet is still enough"
 	default:
 		consequence = "you need " + fleetSizeText(slower.recommendation.Best) + ": " + slower.recommendation.Best.System

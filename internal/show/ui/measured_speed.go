@@ -14,15 +14,17 @@ import (
 const (
 	yourBenchmark = "your benchmark"
 	yourMetrics   = "your metrics"
+	yourLog       = "your log"
 )
 
-// measuredSpeed is what the form's benchmarks and metrics show of the first setup. It is zero without any.
+// measuredSpeed is what the form's benchmarks, metrics and logs show of the first setup. It is zero without any.
 type measuredSpeed struct {
 	setup  *setupResult // the first
 	panels g.Group
+	log    loggedSpeed
 
 	contradictedBy string  // yourBenchmark or yourMetrics, if one lies outside the range of real servers
-	source         string  // the same for the measurements that are fitted, or else for the slowest
+	source         string  // the name of the measurements that are fitted, or else of the slowest
 	tpotRatio      float64 // the highest of those measurements, divided by the prediction; 0 if unknown
 
 	fittable []upload
@@ -30,9 +32,9 @@ type measuredSpeed struct {
 	offer    fitOffer       // zero until the fit has run
 }
 
-// compareMeasurements compares the benchmarks and the metrics with the first setup. It does not fit them yet.
+// compareMeasurements compares the benchmarks, the metrics and the logs with the first setup. It does not fit them yet.
 func (s *Server) compareMeasurements(ctx context.Context, form *checkedForm, first *setupResult) measuredSpeed {
-	speed := measuredSpeed{setup: first}
+	speed := measuredSpeed{setup: first, log: s.compareLog(ctx, form)}
 	compare := func(file upload, name string) explanation {
 		explained := s.explainFile(ctx, form, allSetupLetters[0], file)
 		speed.panels = append(speed.panels, explained.panel)

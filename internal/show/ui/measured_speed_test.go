@@ -15,15 +15,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/trace/tasks"
 )
 
-// fakeMeasurement describes a program for which any file is a benchmark, or else metrics.
+// fakeMeasurement describes a program for which any file is a benchmark, or else metrics or a request log.
 type fakeMeasurement struct {
 	isMetrics   bool
+	logged      string  // the attainment by the times of a request log; "" for a benchmark or metrics
 	tpotRatio   float64 // real servers have up to 1.4
 	factor      float64 // of the fit; 0 refuses it
 	findingCode string  // of the fit
 }
 
-// run finds a fleet of three GPUs, or of five if the margin is 60 %.
+// run finds a fleet of three GPUs, or of five if the margin is 60 %, or none if it is 90 %.
 func (m fakeMeasurement) run(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 	var text string
 	switch args[0] {
@@ -32,7 +33,15 @@ func (m fakeMeasurement) run(_ context.Context, args []string, _ io.Reader, stdo
 		if m.isMetrics {
 			text = `{"format":"rebuilt"}`
 		}
+		if m.logged != "" {
+			text = `{"format":"csv","tasks":500,"calls":500,"measured_calls":500}`
+		}
 	case "simulate":
+		if m.logged != "" {
+			const summary = `{"sla":{"attain":0.95},"logged":{"attainment":{"measured":%s},"median_tpot":{"measured_ms":%g,"simulated_ms":1}}}`
+			text = fmt.Sprintf(summary, m.logged, m.tpotRatio)
+			break
+		}
 		return writeRebuiltTraffic(flagValue(args, "out"))
 	case "explain":
 		text = fmt.Sprintf(`{"normal":%t,"loads":[{"tpot_ms":{"measured":%g,"expected":1,"low":0.7,"high":1.4}}]}`,
@@ -51,6 +60,9 @@ func (m fakeMeasurement) run(_ context.Context, args []string, _ io.Reader, stdo
 		text = fmt.Sprintf(`{"margin":%g,`, percent/100) + threeReplicas[1:]
 		if percent == 60 {
 			text = strings.Replace(text, `"Three","gpus":3`, `"Five","gpus":5`, 1)
+		}
+		if percent == 90 {
+			text = `{"margin":0.9}`
 		}
 	}
 
@@ -97,6 +109,26 @@ func TestTheSearchAllowsForASlowerMeasurementOrSaysThatItDoesNot(t *testing.T) {
 			margins: []string{"", "60%"}, want: unsized + "*not as you have described it*you need 5 GPUs",
 		},
 		{
+			name: "in doubt, but the fleet holds", measurement: fakeMeasurement{tpotRatio: 1.5, factor: 1.4, findingCode: "thin_evidence"},
+			margins: []string{"", "40%"}, want: meets + "*this fleet is still enough",
+		},
+		{
+			name: "a slower log", measurement: fakeMeasurement{logged: "0.03", tpotRatio: 2, factor: 1.33},
+			margins: []string{"33%"}, want: meets + "*The margin comes from your log",
+		},
+		{
+			name: "a log that meets the SLO", measurement: fakeMeasurement{logged: "0.96", tpotRatio: 2, factor: 1.33},
+			margins: []string{""}, want: meets,
+		},
+		{
+			name: "a log of another fleet", measurement: fakeMeasurement{logged: "0.03", tpotRatio: 4},
+			margins: []string{""}, want: unsized + "*The TPOT in your log is 4.00 times",
+		},
+		{
+			name: "no fleet holds at the log's speed", measurement: fakeMeasurement{logged: "0.03", tpotRatio: 2, factor: 1.9},
+			margins: []string{"90%", "", "90%"}, want: unsized + "*no fleet was found with a margin of 90",
+		},
+		{
 			name: "refused", measurement: fakeMeasurement{tpotRatio: 4},
 			margins: []string{""}, want: unsized + "*4.00 times*may be too small",
 		},
@@ -117,6 +149,21 @@ func TestTheSearchAllowsForASlowerMeasurementOrSaysThatItDoesNot(t *testing.T) {
 		expect.Equal(t, c.name+": margins", s.searchedMargins(), c.margins)
 		expect.Says(t, c.name, text, c.want)
 		expect.Equal(t, c.name+": meets the SLO", strings.Contains(text, meets), strings.HasPrefix(c.want, meets))
+	}
+}
+
+func TestALogThatMissesTheSLOQualifiesTheFirstSetup(t *testing.T) {
+	for _, c := range []struct{ logged, headline, cardA string }{
+		{logged: "0.032", headline: "in the simulation, but your log misses it*3.2 % of its requests", cardA: "missed in your log"},
+		{logged: "0.96", headline: "can serve", cardA: "Meets the SLO"},
+	} {
+		s := startServer(t, fakeMeasurement{logged: c.logged, tpotRatio: 2}.run)
+
+		got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4&b.gpu=l4&b.instances=2", "a log")...)
+
+		expect.Says(t, c.logged+": headline", visibleText(got["headline"]), c.headline)
+		expect.Says(t, c.logged+": setup A", visibleText(got["result-a"]), c.cardA)
+		expect.Says(t, c.logged+": setup B", visibleText(got["result-b"]), "Meets the SLO")
 	}
 }
 

@@ -104,6 +104,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		Format       string
 		Tasks, Calls int
 		Untimed      int `json:"untimed_tasks"`
+		Measured     int `json:"measured_calls"`
 	}
 	err := s.executor.runJSON(ctx, cmd.withArgs("trace", "validate", file.path), &log, nil)
 
@@ -124,6 +125,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		file.numTasks = log.Tasks
 		file.numCalls = log.Calls
 		file.lacksTimes = log.Untimed > 0
+		file.hasMeasuredTimes = log.Measured > 0
 		if file.lacksTimes && log.Calls == log.Tasks {
 			file.columns, _ = unknownColumns(file.path)
 		}
@@ -138,6 +140,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 	default:
 		// What remains is usable only as a table whose columns the user can assign.
 		file.kind = logFile
+		file.hasMeasuredTimes = true // unknown until then
 		file.columns, file.missingRoles = unknownColumns(file.path)
 		file.lacksTimes = slices.Contains(file.missingRoles, timeColumn)
 		if file.columns == nil {
