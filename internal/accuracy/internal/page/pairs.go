@@ -95,6 +95,9 @@ func parseSimulateArgs(args string) (sources config.Sources, err error) {
 	if err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("%q is not a flag", flags.Arg(0))
 	}
+
+	// The tables score the latency model, so their requests do not follow the default seed of generated traffic.
+	sources.Set = append([]string{"seed=42"}, sources.Set...)
 	return sources, err
 }
 
