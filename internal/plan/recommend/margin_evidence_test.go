@@ -125,6 +125,11 @@ func TestTheEvidenceDecidesForWhichSpeedAFleetIsSized(t *testing.T) {
 			set:    append(correctionWith(t, "l4", 1), today...),
 			margin: 0.15, namesUnused: true, isTodayProven: true,
 		},
+		{
+			name: "the same with its own correction, for a faster GPU", log: slower,
+			set:    append(correctionWith(t, "l40s", 1.3), today[0], "latency.gpu=h100-sxm"),
+			margin: 0.15, isTodayProven: true,
+		},
 		{name: "a slower log that cannot be fitted", log: implausible, set: today, margin: 0.15, namesUnused: true},
 
 		{name: "a log that meets the SLO", log: healthy, set: today, margin: 0.15, isTodayProven: true},

@@ -92,7 +92,7 @@ func (s *Study) slowdownOfToday(ctx context.Context, appliedFactor float64) (*st
 
 	var nearest *speedComparison
 	var comparedGPUs []string
-	for _, base := range withEachNamedGPU(s.space) {
+	for _, base := range s.withEachNamedGPU() {
 		comparison, err := compare(ctx, scope.WithBase(base))
 		if err != nil {
 			return nil, err
@@ -165,9 +165,10 @@ func earlierSlowdown(b *config.Base) *study.MeasuredSlowdown {
 	return slowdown
 }
 
-// withEachNamedGPU returns the user's configuration, and then the same with each other GPU type that the search tries or
-// that a file names beside the log.
-func withEachNamedGPU(sp *space.Space) []*config.Base {
+// withEachNamedGPU returns the user's configuration, and then the same with each other GPU type that the search tries, that
+// a file names beside the log, or on which the correction was measured.
+func (s *Study) withEachNamedGPU() []*config.Base {
+	sp := s.space
 	given := sp.Scope().Base
 	bases := []*config.Base{given}
 	if space.HasOwnPools(given) { // each may have its own GPU
@@ -177,6 +178,9 @@ func withEachNamedGPU(sp *space.Space) []*config.Base {
 	var gpus []string
 	if gpu := given.ReplacedGPUOfLog(); gpu != "" {
 		gpus = append(gpus, gpu)
+	}
+	if correction := s.appliedCorrection(); correction != nil {
+		gpus = lists.AppendMissing(gpus, correction.Card.Settings.GPU)
 	}
 	for _, shape := range sp.Shapes() {
 		gpus = lists.AppendMissing(gpus, shape.Pools()[0].Latency.GPU)
