@@ -46,7 +46,7 @@ type modelRun struct {
 	startTime  time.Time
 }
 
-// Run tests each model, also after another has failed, and writes the table to table.md.
+// Run tests each model, also after another has failed, and writes the table to table.txt.
 // Its error names what was forced wrongly or could not be measured. No time causes one.
 func Run(ctx context.Context, options Options) (*Table, error) {
 	table := &Table{GPU: options.GPU.Name}
@@ -81,7 +81,7 @@ func Run(ctx context.Context, options Options) (*Table, error) {
 		}
 		run.report("done")
 
-		tablePath := filepath.Join(options.OutDir, "table.md")
+		tablePath := filepath.Join(options.OutDir, "table.txt")
 		failures = append(failures, os.WriteFile(tablePath, []byte(table.String()), 0o644))
 	}
 	return table, errors.Join(failures...)
