@@ -194,7 +194,7 @@ func marginOfDoubt(correction *predict.Correction) float64 {
 	}
 
 	const tolerance = 1e-9 // keeps a whole percentage from being rounded up
-	percent := 100 * ((1+study.DefaultMargin)/correction.Factor - 1)
+	percent := float64(100 * ((1+study.DefaultMargin)/correction.Factor - 1))
 	return max(0, math.Ceil(percent-tolerance)/100)
 }
 
