@@ -16,7 +16,7 @@ type LogPart struct {
 	AtPeak bool    `json:"at_peak"` // it is the log's busiest part of this length
 
 	// WarmUpS is the time of the log before FromS that the run sent too, as its warm-up.
-	WarmUpS float64 `json:"warm_up_s,omitempty"`
+	WarmUpS float64 `json:"warm_up_s"`
 }
 
 // SetPart adds the part of a log to the load, which the summary must have.
