@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
+	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // untimedTally judges a log as if each request missed the SLO that lacks a usable latency which the SLO limits. Those are
@@ -100,8 +100,7 @@ func (u *untimedTally) addToSummary(summary *metrics.Summary, stride int) {
 
 	logged := summary.Logged
 	logged.Untimed = &untimed
-	missesAttainment := logged.Attainment != nil && logged.Attainment.Measured < u.sla.Share()-metrics.AttainmentTolerance
-	passesWithoutThem := untimed.Requests < numRequests && !missesAttainment && !optional.Or(logged.Objectives, nil).Missed()
+	passesWithoutThem := untimed.Requests < numRequests && study.MissedLogOf(logged, u.sla.Share()) == nil
 	if !passesWithoutThem || !untimed.MayMiss(u.sla.Share()) {
 		return
 	}
