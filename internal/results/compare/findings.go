@@ -55,7 +55,6 @@ func (c *comparison) collectFindings() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
-	c.warnOfOlderCounting()
 	c.Findings.Join(study.WarnOfMixedCalibrations(
 		append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
 	if c.changesSection("sla.") {
@@ -140,12 +139,6 @@ func (r *comparedRun) cacheSalt() string {
 	return r.Setting("cache_salt").Str
 }
 
-// ignoredRecordedSalts reports whether a replay gave all calls one cache salt, ignoring the trace's salts. Versions up
-// to 0.10.0 did so, and are recognized by not storing the workload.
-func (r *comparedRun) ignoredRecordedSalts() bool {
-	return r.Info.Live != nil && r.Info.Live.Workload == nil && r.cacheSalt() == "run"
-}
-
 // warnOfSalt warns if cache salts kept tasks or tenants from sharing prefixes on one side only.
 func (c *comparison) warnOfSalt() {
 	for side, list := range c.runsBySide {
@@ -155,19 +148,6 @@ func (c *comparison) warnOfSalt() {
 				"Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s. "+
 					"Replay with --cache-salt run.", sideNames[1-side], sideNames[side],
 				human.Percent(other.Figure(cacheHitRatioPath)), human.Percent(r.Figure(cacheHitRatioPath)))
-		}
-
-		const minHitRatioGap = 0.01
-		hitsMore := r.Figure(cacheHitRatioPath) > other.Figure(cacheHitRatioPath)+minHitRatioGap
-		if hitsMore &&
-			r.ignoredRecordedSalts() &&
-			other.IsLive() &&
-			other.cacheSalt() == "run" &&
-			!other.ignoredRecordedSalts() {
-			c.Findings.Add("cache_salt_differs",
-				"An earlier version ignored recorded cache salts in %s, while they keep tenants apart in %s: the cache hit ratios are %s and %s. "+
-					"If the trace has such salts, replay both with this version.", sideNames[side], sideNames[1-side],
-				human.Percent(r.Figure(cacheHitRatioPath)), human.Percent(other.Figure(cacheHitRatioPath)))
 		}
 	}
 }
@@ -187,19 +167,6 @@ func (c *comparison) warnOfOneTrace() {
 		c.Findings.Add("one_trace",
 			"The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run. "+
 				"Run both sides on five traces from reprise trace resample, and compare all ten runs.")
-	}
-}
-
-// warnOfOlderCounting warns if the window of a stored replay covers its requests by another rule than the other side's.
-// For simulations, the answer itself says that the versions differ.
-func (c *comparison) warnOfOlderCounting() {
-	for side, list := range c.runsBySide {
-		other := c.runsBySide[1-side][0]
-		if list[0].IsLive() && list[0].CountsByEnd && other.Windowed && !other.CountsByEnd {
-			c.Findings.Add("note",
-				"An older version measured the %s side, and counted a request by its end instead of its first token. "+
-					"TPOT, E2E and attainment can differ for that reason alone, so replay that side again.", sideNames[side])
-		}
 	}
 }
 

@@ -446,16 +446,21 @@ func TestSeedsAreAdvisedOnlyWhereTheyCanGiveAVerdict(t *testing.T) {
 	}
 }
 
-func TestOnlySimulationsOfTwoVersionsMixVersions(t *testing.T) {
+func TestRunsOfTwoVersionsMixVersionsUnlessOneIsALog(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(c *comparison, info *rundir.Info)
 		want   bool
 	}{
 		"one version":  {change: func(*comparison, *rundir.Info) {}},
 		"another name": {change: func(_ *comparison, info *rundir.Info) { info.Tool.Version = "2" }, want: true},
-		"live runs": {change: func(c *comparison, info *rundir.Info) {
+		"a replay": {want: true, change: func(_ *comparison, info *rundir.Info) {
 			info.Tool.Version = "2"
-			markLive(c)
+			info.Kind = rundir.KindLive
+			info.Live = new(rundir.Live)
+		}},
+		"a log": {change: func(_ *comparison, info *rundir.Info) {
+			info.Tool.Version = "2"
+			info.Kind = rundir.KindLive
 		}},
 	} {
 		sides := bareComparison(1)

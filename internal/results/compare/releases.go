@@ -8,6 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
+// mixesVersions reports whether different versions of Reprise simulated or measured the sides. A log's times are not
+// from Reprise.
+func (c *comparison) mixesVersions() bool {
+	base, new := c.runsBySide[0][0], c.runsBySide[1][0]
+	hasVersion := func(r *comparedRun) bool { return !r.IsLog() && r.Info.Tool.Version != "" }
+	return hasVersion(base) && hasVersion(new) && base.Info.Tool != new.Info.Tool
+}
+
 // whyBaselineIsStale returns a reason to decide no gate if different releases wrote the sides, and measured them in
 // different ways. A changed default can then hide a regression, or look like one. Otherwise it returns "". Within one
 // release, such a difference is the user's own choice.

@@ -107,7 +107,7 @@ type Result struct {
 	Caveat string `json:"-"`
 	// SameRequests is set if both sides were offered the same requests.
 	SameRequests bool `json:"-"`
-	// MixesVersions is set if the sides are simulations by different versions of Reprise.
+	// MixesVersions is set if different versions of Reprise simulated or measured the sides.
 	MixesVersions bool `json:"-"`
 	// StaleBaseline says why no gate can be decided between two releases, and what to do. It is "" if one can.
 	StaleBaseline string `json:"-"`
