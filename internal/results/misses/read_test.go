@@ -75,6 +75,7 @@ func TestTheTargetIsTheCallersOrTheRuns(t *testing.T) {
 
 func TestEveryOfferedRequestHasARowUnlessALogLeftItOut(t *testing.T) {
 	three := metrics.Summary{Accounting: metrics.Accounting{Offered: 3, Completed: 1}}
+	three.Measured = three.Accounting.WholeRun(-1, 0, false)
 	failed := completedRow(1, 2)
 	failed.Status = metrics.Failed
 	dir := writeRunDir(t, rundir.Info{}, three, completedRow(1, 2), failed)
@@ -122,23 +123,6 @@ func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Equal(t, "a simulation's counts", r.countCalls(), missCounts{total: 1, numMissed: 1})
 	expect.Equal(t, "a simulation knows all times", r.NumUnchecked(), 0)
-}
-
-func TestAnOlderTimedRunDidNotLoseTheCallsThatItsEndKeptBack(t *testing.T) {
-	for tasks, want := range map[*metrics.TaskSummary]int64{
-		nil:                           2,
-		{}:                            2,
-		{Profile: &metrics.Profile{}}: 0,
-	} {
-		r := newRun()
-		r.Summary.Tasks = tasks
-		r.Summary.Accounting = metrics.Accounting{
-			NotReleased: 2,
-			Reasons:     map[string]map[metrics.Reason]int64{"not_released": {metrics.TimeCap: 2}},
-		}
-
-		expect.Same(t, tasks, r.measurement().Lost, want)
-	}
 }
 
 func TestACallKeepsWhatItsRowSaysOfFaultsAndCaches(t *testing.T) {

@@ -92,7 +92,7 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 
 // startsInside reports whether a task started inside the window, and not in a profile's overtime.
 func (r *Run) startsInside(startMs float64) bool {
-	return runs.StartsInside(r.measurement(), r.Summary.Tasks, startMs)
+	return runs.StartsInside(r.Summary.Measured, r.Summary.Tasks, startMs)
 }
 
 // makespanBreakdown returns the mean parts of the late tasks' makespans, or nil if tasks were not checked. Calls may

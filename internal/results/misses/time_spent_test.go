@@ -30,6 +30,7 @@ func TestWithoutAnSLOALogShowsItsLossesAndOnlyTheTimesThatItHas(t *testing.T) {
 	failed := completedRow(1, 2)
 	failed.Status = metrics.Failed
 	summary := metrics.Summary{Accounting: metrics.Accounting{Offered: 2, Completed: 1}}
+	summary.Measured = summary.Accounting.WholeRun(-1, 0, false)
 	dir := writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, summary, completedRow(math.NaN(), 300), failed)
 	run, err := Read(dir, nil)
 	expect.NoError(t, err)
