@@ -6,8 +6,10 @@ package jsonfield
 
 import (
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -21,59 +23,34 @@ func Unmarshal(text []byte, into any) error {
 // WithFieldPath takes and returns the error of json.Unmarshal(text, into). In a type error, it sets Field to the keys
 // that lead to the wrong value, joined by dots.
 func WithFieldPath(err error, text []byte, into any) error {
-	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		root := jsonPosition{rootType: reflect.TypeOf(into).Elem(), typeErr: typeErr}
-		typeErr.Field = strings.Join(root.pathToError(gjson.ParseBytes(text)), ".")
+	typeErr, isTypeErr := errors.AsType[*json.UnmarshalTypeError](err)
+	if !isTypeErr {
+		return err
 	}
+
+	// Only the errors of version 2 say where the value of an UnmarshalJSON method lies.
+	scratch := reflect.New(reflect.TypeOf(into).Elem()).Interface()
+	locatedErr := jsonv2.Unmarshal(text, scratch, json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+	located, isLocated := errors.AsType[*jsonv2.SemanticError](locatedErr)
+	if !isLocated {
+		return err
+	}
+
+	path := slices.Collect(located.JSONPointer.Tokens())
+	if inner, ok := errors.AsType[*json.UnmarshalTypeError](located.Err); ok && inner.Field != "" {
+		path = append(path, strings.Split(inner.Field, ".")...)
+	}
+	typeErr.Field = strings.Join(withoutIndexes(path, gjson.ParseBytes(text)), ".")
 	return err
 }
 
-// jsonPosition is a position in a JSON document, at which a value can be decoded in isolation: before+value+after is a
-// document with just that value and the arrays and objects that enclose it.
-type jsonPosition struct {
-	rootType      reflect.Type
-	typeErr       *json.UnmarshalTypeError
-	before, after string
-}
-
-// typeErrorFor returns the type error that a value causes here, or nil.
-func (p jsonPosition) typeErrorFor(value string) *json.UnmarshalTypeError {
-	err := json.Unmarshal([]byte(p.before+value+p.after), reflect.New(p.rootType).Interface())
-	typeErr, _ := errors.AsType[*json.UnmarshalTypeError](err)
-	return typeErr
-}
-
-// pathToError returns the keys that lead from v to the first value within it that causes the same error by itself.
-func (p jsonPosition) pathToError(v gjson.Result) []string {
-	if v.Type != gjson.JSON {
-		return nil
-	}
-
-	// If even an empty array or object is an error here, v itself is the wrong value.
-	brackets := "[]"
-	if v.IsObject() {
-		brackets = "{}"
-	}
-	if p.typeErrorFor(brackets) != nil {
-		return nil
-	}
-
-	// Decode each member alone, and descend into the first that reproduces the error.
-	for key, member := range v.ForEach {
-		var path []string
-		inner := p
-		inner.before += brackets[:1]
-		inner.after = brackets[1:] + p.after
-		if v.IsObject() {
-			path = []string{key.Str}
-			inner.before += key.Raw + ":"
-		} else if member.Type != gjson.JSON { // it has no keys, and may be one of a million token ids
-			continue
+// withoutIndexes returns those steps of a path into a value that are keys of objects.
+func withoutIndexes(path []string, value gjson.Result) (keys []string) {
+	for _, step := range path {
+		if !value.IsArray() {
+			keys = append(keys, step)
 		}
-
-		if typeErr := inner.typeErrorFor(member.Raw); typeErr != nil && typeErr.Type == p.typeErr.Type {
-			return append(path, inner.pathToError(member)...)
-		}
+		value = value.Get(gjson.Escape(step))
 	}
-	return nil
+	return keys
 }

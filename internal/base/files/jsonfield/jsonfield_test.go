@@ -16,15 +16,24 @@ func (*onlyOne) UnmarshalJSON(raw []byte) error {
 	return &json.UnmarshalTypeError{Value: string(raw), Type: reflect.TypeFor[onlyOne]()}
 }
 
+type decodedByMethod struct{ IDs []int }
+
+func (d *decodedByMethod) UnmarshalJSON(raw []byte) error {
+	type plain decodedByMethod
+	return json.Unmarshal(raw, (*plain)(d))
+}
+
 type commonFields struct {
 	Seed int `json:"seed"`
 }
 
 type sampleRequest struct {
 	commonFields
-	N     onlyOne         `json:"n"`
-	IDs   []int           `json:"ids"`
-	Parts []sampleRequest `json:"parts"`
+	N       onlyOne         `json:"n"`
+	IDs     []int           `json:"ids"`
+	Parts   []sampleRequest `json:"parts"`
+	Inner   decodedByMethod `json:"inner"`
+	ByLayer map[string]int  `json:"by_layer"`
 }
 
 var cases = []struct{ name, text, want string }{
@@ -34,6 +43,8 @@ var cases = []struct{ name, text, want string }{
 	{name: "the first of two", text: `{"n":2,"seed":"x"}`, want: "n"},
 	{name: "an element", text: `{"ids":[1,"x"]}`, want: "ids"},
 	{name: "an object for a number", text: `{"seed":{"a":1}}`, want: "seed"},
+	{name: "within a method's value", text: `{"inner":{"IDs":[1,"x"]}}`, want: "inner.IDs"},
+	{name: "a key that is a number", text: `{"by_layer":{"0":"x"}}`, want: "by_layer.0"},
 	{name: "within a list", text: `{"parts":[{"n":1},{"parts":[{"n":[]}]}]}`, want: "parts.parts.n"},
 }
 
