@@ -21,22 +21,42 @@ func TestAMeasurementHoldsItsEndButNotItsStart(t *testing.T) {
 
 func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
 	// The window is from 1 to 3 s. The oldest call that outlasted the warm-up came at 0.5 s, and the longest took 0.4 s.
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		arrivalMs, endMs float64
 		reason           Reason
 		cutOffMs         float64 // of a timed run; 0: none
 		lost             int64
 	}{
-		{arrivalMs: 499, endMs: 1000, reason: Stalled, cutOffMs: 0, lost: 0},
-		{arrivalMs: 500, endMs: 1000, reason: Stalled, cutOffMs: 0, lost: 1},
-		{arrivalMs: 0, endMs: 1001, reason: Stalled, cutOffMs: 0, lost: 1},
-		{arrivalMs: 3000, endMs: 3100, reason: Stalled, cutOffMs: 0, lost: 1},
-		{arrivalMs: 3001, endMs: 3100, reason: Stalled, cutOffMs: 0, lost: 0},
-		{arrivalMs: 2600, endMs: 3000, reason: TimeCap, cutOffMs: 0, lost: 0},
-		{arrivalMs: 2599, endMs: 3000, reason: TimeCap, cutOffMs: 0, lost: 1},
-		{arrivalMs: 2900, endMs: 2999, reason: TimeCap, cutOffMs: 0, lost: 1},
-		{arrivalMs: 1900, endMs: 2000, reason: TimeCap, cutOffMs: 2000, lost: 0},
-		{arrivalMs: 1900, endMs: 1999, reason: TimeCap, cutOffMs: 2000, lost: 1},
+		"it stalled in the warm-up, and is older than every call that outlasted it": {
+			arrivalMs: 499, endMs: 1000, reason: Stalled, lost: 0,
+		},
+		"it stalled in the warm-up, although a call of its age outlasted it": {
+			arrivalMs: 500, endMs: 1000, reason: Stalled, lost: 1,
+		},
+		"it stalled after the warm-up": {
+			arrivalMs: 0, endMs: 1001, reason: Stalled, lost: 1,
+		},
+		"it arrived at the window's end": {
+			arrivalMs: 3000, endMs: 3100, reason: Stalled, lost: 1,
+		},
+		"it arrived after the window": {
+			arrivalMs: 3001, endMs: 3100, reason: Stalled, lost: 0,
+		},
+		"the window's end cut it off within the longest time": {
+			arrivalMs: 2600, endMs: 3000, reason: TimeCap, lost: 0,
+		},
+		"the window's end cut it off after the longest time": {
+			arrivalMs: 2599, endMs: 3000, reason: TimeCap, lost: 1,
+		},
+		"the time cap ended it before the window's end": {
+			arrivalMs: 2900, endMs: 2999, reason: TimeCap, lost: 1,
+		},
+		"the run's planned end cut it off": {
+			arrivalMs: 1900, endMs: 2000, reason: TimeCap, cutOffMs: 2000, lost: 0,
+		},
+		"the time cap ended it before the run's planned end": {
+			arrivalMs: 1900, endMs: 1999, reason: TimeCap, cutOffMs: 2000, lost: 1,
+		},
 	} {
 		window := newMeasureWindow(windowAfter(1.0, 2.0))
 		tally := windowTally{window: &window, oldestArrivalMs: 500, slowest: SlowestCalls{E2EMs: 400}}
@@ -46,7 +66,7 @@ func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
 
 		tally.countIncomplete(&Row{ArrivalMs: c.arrivalMs, EndMs: c.endMs, Reason: c.reason})
 
-		expect.Same(t, c, tally.finish(&tally, nil).Lost, c.lost)
+		expect.Equal(t, name, tally.finish(&tally, nil).Lost, c.lost)
 	}
 }
 
