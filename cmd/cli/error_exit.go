@@ -87,13 +87,13 @@ func reportError(err error, w io.Writer) int {
 }
 
 func exitCode(err error) int {
-	var exitErr *exitError
+	exitErr, hasCode := errors.AsType[*exitError](err)
 	switch {
 	case err == nil:
 		return exitOK
 	case errors.Is(err, errInterrupted), errors.Is(err, context.Canceled):
 		return exitInterrupted
-	case errors.As(err, &exitErr):
+	case hasCode:
 		return exitErr.code
 	case errors.As(err, new(logruns.TempError)):
 		return exitFailed

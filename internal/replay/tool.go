@@ -145,11 +145,11 @@ func (l *eventLoop) runTool(call workload.Call, node *trace.Node) {
 		err := shell.Run(cmd)
 		line.EndMs = number(l.clock.nowMs())
 
-		var exit *exec.ExitError
+		exit, hasExited := errors.AsType[*exec.ExitError](err)
 		switch {
 		case err == nil:
 			line.Exit = 0
-		case errors.As(err, &exit):
+		case hasExited:
 			line.Exit = exit.ExitCode()
 		default:
 			line.Error = err.Error()

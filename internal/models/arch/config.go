@@ -198,7 +198,7 @@ func decodeJSON(text []byte, v any) error {
 	text = notFinite.ReplaceAll(textfile.RepairJSON(text), []byte("${1}null"))
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
-		if syntaxErr := (*json.SyntaxError)(nil); errors.As(err, &syntaxErr) {
+		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
 			return setting.OnLine(1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")), jsonfield.Explain(err))
 		}
 		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

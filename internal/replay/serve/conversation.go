@@ -68,7 +68,7 @@ func (s *Server) chatCalls(
 
 // toConversation converts the result of package translate to a conversation or an API error.
 func toConversation(c *translate.Chat, err error) (*conversation, *apiError) {
-	if translateErr := (*translate.Error)(nil); errors.As(err, &translateErr) {
+	if translateErr, ok := errors.AsType[*translate.Error](err); ok {
 		return nil, badRequest(translateErr.Field, "%s", usererr.Of(err).OneLine())
 	}
 	return &conversation{Messages: c.Messages, Tools: c.Tools, Arguments: c.Arguments}, nil

@@ -64,9 +64,9 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *apiError) {
 	}
 
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
-	var tooLarge *http.MaxBytesError
+	tooLarge, isTooLarge := errors.AsType[*http.MaxBytesError](err)
 	switch {
-	case errors.As(err, &tooLarge):
+	case isTooLarge:
 		apiErr := badRequest("", "The request is larger than %d bytes", tooLarge.Limit)
 		apiErr.Code = http.StatusRequestEntityTooLarge
 		return nil, apiErr
@@ -81,16 +81,18 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *apiError) {
 }
 
 func parseBody(body []byte, into any) *apiError {
-	var apiErr *apiError
-	var typeErr *json.UnmarshalTypeError
-	switch err := jsonfield.Unmarshal(body, into); {
+	err := jsonfield.Unmarshal(body, into)
+	apiErr, isAPIErr := errors.AsType[*apiError](err)
+	typeErr, isTypeErr := errors.AsType[*json.UnmarshalTypeError](err)
+
+	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &apiErr):
+	case isAPIErr:
 		return apiErr
-	case errors.As(err, &typeErr) && typeErr.Field == "":
+	case isTypeErr && typeErr.Field == "":
 		return schemaError("", "The request must be an object, but is a JSON %s.", typeErr.Value)
-	case errors.As(err, &typeErr):
+	case isTypeErr:
 		return schemaError(typeErr.Field, "%s must be %s, but is a JSON %s.",
 			typeErr.Field, jsonType(typeErr.Type), typeErr.Value)
 	case json.Valid(body):

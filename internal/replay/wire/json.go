@@ -18,8 +18,8 @@ func Decode(text []byte, into any) error { return jsonError(jsonfield.Unmarshal(
 
 // jsonError rewords an unmarshal type error in JSON terms.
 func jsonError(err error) error {
-	var typeErr *json.UnmarshalTypeError
-	if !errors.As(err, &typeErr) {
+	typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
 		return err
 	}
 	return typeMismatchError(typeErr.Field, typeErr.Value, jsonfield.ValidValues(typeErr.Type))

@@ -114,10 +114,10 @@ const maxUnlimitedReasoning = 1 << 18
 // finalFailure returns the response's failure, if any. err is the error that stopped reading.
 func (r *responseReader) finalFailure(ctx context.Context, err error) *Failure {
 	a := r.answer
-	var f *Failure
+	failure, isFailure := errors.AsType[*Failure](err)
 	switch {
-	case errors.As(err, &f):
-		return f
+	case isFailure:
+		return failure
 	case errors.Is(err, errMalformed):
 		return &Failure{Kind: metrics.BrokenStream, Status: a.Status, Detail: err.Error()}
 	case err != nil:

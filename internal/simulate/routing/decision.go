@@ -136,10 +136,10 @@ func (d *Decision) SeeBuckets(r *Request, buckets []BucketView) {
 			LengthPenalty: LengthPenalty(r.InputTokens, b), Load: BucketLoad(v), Miss: BucketMiss(r.InputTokens, v),
 		}
 		if b.Max != Unlimited {
-			candidate.Max = ptr(b.Max)
+			candidate.Max = new(b.Max)
 		}
 		if ms, ok := v.DrainMs(); ok {
-			candidate.DrainMs = ptr(ms)
+			candidate.DrainMs = new(ms)
 		}
 
 		d.Buckets = append(d.Buckets, candidate)
@@ -150,7 +150,7 @@ func (d *Decision) SeeBuckets(r *Request, buckets []BucketView) {
 // ScoreBucket records the score of a bucket.
 func (d *Decision) ScoreBucket(bucket int32, score float64) {
 	if d != nil {
-		d.Buckets[bucket].Score = ptr(score)
+		d.Buckets[bucket].Score = new(score)
 	}
 }
 
@@ -162,9 +162,9 @@ func (d *Decision) ChooseBucket(c BucketChoice, home int32) {
 	}
 	d.GlobalReason = c.Reason
 	if c.Bucket >= 0 {
-		d.ChosenBucket, d.ChosenBucketName = ptr(c.Bucket), ptr(d.Buckets[c.Bucket].Name)
+		d.ChosenBucket, d.ChosenBucketName = new(c.Bucket), new(d.Buckets[c.Bucket].Name)
 		if home >= 0 {
-			d.LengthBucketMatch = ptr(home == c.Bucket)
+			d.LengthBucketMatch = new(home == c.Bucket)
 		}
 	}
 	d.truncateBuckets(c.Bucket)
@@ -184,14 +184,14 @@ func (d *Decision) SeeInstances(v View, loadAlpha float64) {
 // Score records the score of a target.
 func (d *Decision) Score(target int, score float64) {
 	if d != nil {
-		d.ensureInstance(target).Score = ptr(score)
+		d.ensureInstance(target).Score = new(score)
 	}
 }
 
 // Probe records how many leading prompt blocks a probe found on a target.
 func (d *Decision) Probe(target int, blocks int32) {
 	if d != nil {
-		d.ensureInstance(target).Probed = ptr(blocks)
+		d.ensureInstance(target).Probed = new(blocks)
 	}
 }
 
@@ -220,13 +220,13 @@ func (d *Decision) ChooseInstance(c Choice, bestAvailable int32) {
 		return
 	}
 	if c.Rejected {
-		d.LocalReason = ptr(c.Reason)
+		d.LocalReason = new(c.Reason)
 		d.truncateInstances(-1)
 		return
 	}
 
-	d.ChosenInstance = ptr(c.Target)
-	d.LocalReason = ptr(c.Reason)
+	d.ChosenInstance = new(c.Target)
+	d.LocalReason = new(c.Reason)
 	d.ProbeMs = c.DelayMs
 	if chosen := d.ensureInstance(int(c.Target)); chosen.Terms == nil { // else the KV router has recorded the regret
 		d.Overlaps(chosen.Prefix, bestAvailable)
@@ -236,7 +236,6 @@ func (d *Decision) ChooseInstance(c Choice, bestAvailable int32) {
 
 // ptr returns a pointer to a copy of v. Taking a parameter's address in the caller would allocate
 // even when no decision is recorded.
-func ptr[T any](v T) *T { return &v }
 
 const (
 	maxLoggedCandidates = 64 // up to this many, all are kept

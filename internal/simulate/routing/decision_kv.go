@@ -29,7 +29,7 @@ type Wait struct {
 func (d *Decision) Weigh(target int, cost float64, t Terms) {
 	if d != nil {
 		c := d.ensureInstance(target)
-		c.Score, c.Terms = ptr(cost), ptr(t)
+		c.Score, c.Terms = new(cost), new(t)
 	}
 }
 
@@ -37,7 +37,7 @@ func (d *Decision) Weigh(target int, cost float64, t Terms) {
 // The KV router gives its own overlaps, in place of the meta store's prefixes.
 func (d *Decision) Overlaps(chosen, best int32) {
 	if d != nil {
-		d.BestAvailable, d.Regret = best, ptr(best-chosen)
+		d.BestAvailable, d.Regret = best, new(best-chosen)
 	}
 }
 

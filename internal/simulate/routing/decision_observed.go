@@ -20,7 +20,7 @@ type Observed struct {
 // Observe records what the router knew of a target.
 func (d *Decision) Observe(target int, o Observed) {
 	if d != nil {
-		d.ensureInstance(target).Observed = ptr(o)
+		d.ensureInstance(target).Observed = new(o)
 	}
 }
 

@@ -114,11 +114,13 @@ func normalizeTools(tools json.RawMessage) (json.RawMessage, error) {
 
 // decodeClientJSON returns errors that do not mention Go types.
 func decodeClientJSON(text json.RawMessage, into any) error {
-	var typeErr *json.UnmarshalTypeError
-	switch err := jsonfield.Unmarshal(text, into); {
-	case errors.As(err, &typeErr) && typeErr.Field != "":
+	err := jsonfield.Unmarshal(text, into)
+	typeErr, isTypeErr := errors.AsType[*json.UnmarshalTypeError](err)
+
+	switch {
+	case isTypeErr && typeErr.Field != "":
 		return fmt.Errorf("%s cannot be a JSON %s in the chat API", typeErr.Field, typeErr.Value)
-	case errors.As(err, &typeErr):
+	case isTypeErr:
 		return errors.New("the value must be a list of objects")
 	default:
 		return err

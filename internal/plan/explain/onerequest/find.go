@@ -119,9 +119,8 @@ func (s *Story) findDecision(run *rundir.Run, request string) error {
 	defer f.Close()
 
 	s.decisionLine, err = searchLog(f, request, &s.Decision)
-	var notFound *notFoundError
 	switch {
-	case errors.As(err, &notFound):
+	case errors.As(err, new(*notFoundError)):
 		return fmt.Errorf("%s: %w", dir, err)
 	case err != nil:
 		return fmt.Errorf("%s:%w", path, err)

@@ -3,6 +3,8 @@ package translate
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"strings"
 )
@@ -98,13 +100,11 @@ func Arguments(kwargs json.RawMessage, effort string, documents json.RawMessage)
 }
 
 func mustMarshal(v any) json.RawMessage {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
+	text, err := jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+	if err != nil {
 		panic(err) // unreachable: v holds only strings and valid JSON
 	}
-	return bytes.TrimSpace(b.Bytes())
+	return text
 }
 
 func joinTexts[T any](list []T, separator string, text func(*T) string) string {

@@ -3,6 +3,8 @@ package journal
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"slices"
 	"strings"
 )
@@ -44,11 +46,8 @@ func (s *secretList) add(text string) {
 
 // jsonEncodings returns the common JSON encodings of text, without quotes.
 func jsonEncodings(text string) (encodings [][]byte) {
-	var plain bytes.Buffer
-	e := json.NewEncoder(&plain)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(text) // encoding a string cannot fail
-	encoded := strings.Trim(strings.TrimSpace(plain.String()), `"`)
+	quoted, _ := jsonv2.Marshal(text, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false)) // encoding a string cannot fail
+	encoded := strings.Trim(string(quoted), `"`)
 
 	for _, variant := range []string{
 		encoded,
