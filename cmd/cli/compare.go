@@ -238,7 +238,7 @@ func (f *compareFlags) compareSides(
 ) error {
 	defer setGCPercent(15)() // columns hold no pointers, so collecting often is cheap
 
-	logs := logruns.Set{Tool: toolInfo()}
+	logs := logruns.Set{Tool: toolInfo(), Remark: remarker(cmd)}
 	defer logs.Close()
 	sides, err := logs.Open(paths, compare.Columns)
 	if err != nil {

@@ -52,6 +52,12 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, serverFla
 
 	result.Findings.Join(slices.Concat(f.fitFlags.unusedKeyFindings(cmd, base, pace), sloFindings(cmd.Flags()))...)
 	result.Verbose = f.verbose
+	var loads []*measurement.Load
+	for _, speed := range result.Loads {
+		loads = append(loads, speed.Load)
+	}
+	remarkOnReading(cmd, loads)
+
 	err = f.printExplanation(cmd, result)
 	if err == nil && !f.json && !f.quiet && len(paths) == 1 && tellsSharedPrefixes(result.Focus().Load) {
 		printRemark(cmd.ErrOrStderr(), "to see why prompts miss the cache, give this trace and these servers to "+
@@ -104,7 +110,7 @@ func (f *explainFlags) speedOfReplay(
 
 // explainLog explains each load of a log or a result whose servers are not described.
 func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path string) error {
-	logs := logruns.Set{Tool: toolInfo()}
+	logs := logruns.Set{Tool: toolInfo(), Remark: remarker(cmd)}
 	defer logs.Close()
 
 	result, err := health.OfLog(&logs, path, f.options,

@@ -48,6 +48,7 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	f.keyFlags.defineFlags(flags,
 		flagWithHelp("rate", "the benchmark sent `N` requests per second, if its result does not say; inf: all at once"),
 		flagWithHelp("concurrency", "the benchmark ran at most `N` requests at a time, if its result does not say"),
+		flagWithHelp("input", "each prompt had `N` tokens, if a client's rows do not say"),
 		flagWithHelp("images", "each request of the benchmark had `N` images"),
 		tunable.FlagNamed("image-size"),
 	)
@@ -96,6 +97,7 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
+	remarkOnReading(cmd, outcome.Loads)
 	table := health.FitTable(outcome)
 	if table.IsEmpty() {
 		table = mediansTable(outcome)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/files/stored"
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/config"
@@ -110,6 +111,11 @@ func (f *fitFlags) loadServerConfig(
 	cmd *cobra.Command, paths []string,
 ) (base *config.Base, pace measurement.Pace, err error) {
 	flags := cmd.Flags()
+	if flags.Changed("input") && (paths == nil || slices.ContainsFunc(paths, holdsMetrics) || slices.ContainsFunc(paths, isEngineLog)) {
+		return nil, pace, usererr.New("--input applies only to a file with a row for each request").OfFlag("--input").
+			Remedy("Remove it, because this measurement shows the lengths of its prompts.")
+	}
+
 	sources := config.Sources{Traceless: true, Set: f.correction.set}
 	onlyRuns := !slices.ContainsFunc(paths, func(path string) bool { return stored.In(path).Kind != stored.Run })
 	usesRunConfig := f.configFile == "" &&
@@ -224,9 +230,9 @@ func (f *fitFlags) unusedKeyFindings(
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
 		setsPace := pace != (measurement.Pace{}) &&
 			slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
-		setsLengthSpread := key == "trace.spread" && base.Written().Trace.Input == nil
+		setsLengths := (key == "trace.spread" || key == "trace.input") && base.Written().Trace.Output == nil
 		switch {
-		case setsPace, setsLengthSpread,
+		case setsPace, setsLengths,
 			!slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):
 		case f.correction.isOnCommandLine(cmd, key):
 			commandLineKeys = append(commandLineKeys, key)
@@ -255,4 +261,26 @@ func (f *fitFlags) instanceCountWarning(
 			path, f.configFile, *n, *n)
 	}
 	return findings
+}
+
+// remarker returns a function that prints a remark on how a measurement was read, unless --quiet is given.
+func remarker(cmd *cobra.Command) func(text string) {
+	return func(text string) {
+		if isQuiet, _ := cmd.Flags().GetBool("quiet"); !isQuiet { // a command without the flag is not quiet
+			printRemark(cmd.ErrOrStderr(), text)
+		}
+	}
+}
+
+// remarkOnReading prints each of the loads' remarks once.
+func remarkOnReading(cmd *cobra.Command, loads []*measurement.Load) {
+	var remarks []string
+	for _, load := range loads {
+		for _, text := range load.Remarks {
+			remarks = lists.AppendMissing(remarks, text)
+		}
+	}
+	for _, text := range remarks {
+		remarker(cmd)(text)
+	}
 }

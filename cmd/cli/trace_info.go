@@ -68,10 +68,16 @@ func (f *infoFlags) open(cmd *cobra.Command, paths []string) (trace.Trace, error
 		return nil, err
 	}
 	if settings == nil {
-		return f.in.open(cmd, paths)
+		ofFlags, err := f.in.settingsFor(cmd, paths)
+		if err != nil {
+			return nil, err
+		}
+		settings = &ofFlags
+	} else {
+		remarkOnFindings(cmd, f.cache.unusedKeyFindings)
 	}
-	remarkOnFindings(cmd, f.cache.unusedKeyFindings)
-	t, err := settings.Open()
+
+	t, err := settings.OpenToDescribe()
 	return t, withFlagNames(cmd.Flags(), err)
 }
 

@@ -27,6 +27,10 @@ func HeadRows(head []byte) iter.Seq[[]byte] {
 }
 
 func (t *rowTrace[R]) chooseCut(in *Input) error {
+	if in.inheritsCut {
+		return nil
+	}
+
 	head, err := in.Head()
 	if c, ok := t.format.(Cutter); ok {
 		in.rowCut = c.Cut(head)

@@ -26,6 +26,10 @@ type Input struct {
 	checksum   *checksum.Verifier // nil if the format has none; filled by validation
 	firstMs    float64            // earliest task release, set by validation
 
+	// These describe a section of a file.
+	linesBefore int32
+	inheritsCut bool // rowCut follows from that of the whole file
+
 	// Several readers look at the head in turn. A weak pointer keeps a corpus from holding
 	// the heads of all its files.
 	headMu     sync.Mutex
@@ -106,6 +110,7 @@ func (in *Input) readHead() (head []byte, skipped int32, err error) {
 	}
 	defer r.Close()
 
+	skipped = in.linesBefore
 	for {
 		b := bytes.NewBuffer(make([]byte, 0, min(in.file.TextSize(), headSize)+bytes.MinRead))
 		_, err := b.ReadFrom(io.LimitReader(r, headSize))

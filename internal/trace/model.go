@@ -366,6 +366,16 @@ type Report struct {
 	Failed []Node `json:"-"`
 	// Concurrency is the number of clients of a benchmark that ran as one closed loop, or 0.
 	Concurrency int
+	// LoadTest is nil unless a request log states the loads of a test, or has several lists of requests.
+	LoadTest *LoadTest `json:"-"`
+	// IsLoadPart is set if the trace is one load of a client's test, and so counts as a benchmark.
+	IsLoadPart bool `json:"-"`
+	// TimeFlag is the flag that would name the likeliest column of arrivals, in a request log without a known one.
+	TimeFlag string `json:"-"`
+	// FromLists is set if the rows of a request log are lists inside JSON objects.
+	FromLists bool `json:"-"`
+	// LacksPrompts is set if a measurement has no prompt lengths. Its calls then have the stated length, or 1.
+	LacksPrompts bool `json:"-"`
 	// OtherChoices counts the outputs that calls asked for beyond their first (the parameter n), and
 	// OtherChoiceTokens their tokens. No run replays them.
 	OtherChoices, OtherChoiceTokens int64

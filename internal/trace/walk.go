@@ -129,7 +129,7 @@ func (w *fileWalker[R]) parseNextRow() error {
 		if err != nil {
 			w.rows = w.rows[:len(w.rows)-1]
 			if err != io.EOF {
-				err = fmt.Errorf("%v: %w", Place{w.input, w.lines.Number()}, err)
+				err = fmt.Errorf("%v: %w", Place{w.input, w.input.linesBefore + w.lines.Number()}, err)
 			}
 			return err
 		}
@@ -143,7 +143,7 @@ func (w *fileWalker[R]) parseNextRow() error {
 		}
 
 		w.numBytes += len(line.Text)
-		place := Place{w.input, line.Number}
+		place := Place{w.input, w.input.linesBefore + line.Number}
 		err = w.reader.Parse(line.Text, place, row, w.slabs[0])
 		if err == nil {
 			w.places = append(w.places, rowPosition{place, line.Offset})

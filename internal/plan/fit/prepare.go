@@ -1,8 +1,10 @@
 package fit
 
 import (
+	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/config"
 	"github.com/reprise-sim/reprise/internal/metrics"
@@ -51,6 +53,17 @@ const maxSpread = 0.58
 func prepareLoads(
 	base *config.Base, paths []string, read loadReader, pace measurement.Pace, rerun bool,
 ) (*Correction, error) {
+	// By itself, trace.input is the length of the measured prompts. With trace.output, it describes synthetic traffic.
+	var inputTokens int32
+	if t := base.Written().Trace; t.Input != nil && t.Output == nil {
+		if !(*t.Input >= 1 && *t.Input <= measurement.MaxCallTokens) {
+			return nil, usererr.Invalid("--input", *t.Input, "from 1 to "+human.Count(measurement.MaxCallTokens)).
+				Remedy("Give the mean number of tokens in the measured prompts.")
+		}
+		inputTokens = int32(math.Round(*t.Input))
+		base = base.Without("trace.input")
+	}
+
 	var spread *float64
 	// With trace.input, the spread describes synthetic traffic and not the measurement.
 	if t := base.Written().Trace; t.Spread != nil && t.Input == nil {
@@ -69,7 +82,7 @@ func prepareLoads(
 	hasReport := false
 	opts := measurement.Options{
 		Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
-		Open: Opener(written.Trace), Rerun: rerun, Spread: spread,
+		Open: Opener(written.Trace, inputTokens), InputTokens: inputTokens, Rerun: rerun, Spread: spread,
 	}
 
 	// The first report completes the configuration. The others are only compared with it.
@@ -131,6 +144,9 @@ func prepareLoads(
 		if spread != nil && !isSummary(load) {
 			findingsByLoad[i].Join(metrics.NoEffect("trace.spread", load.Name+" has the lengths of each request"))
 		}
+		if inputTokens > 0 && !load.LacksPrompts {
+			findingsByLoad[i].Join(metrics.NoEffect("--input", load.Name+" has the lengths of its prompts"))
+		}
 		if opts.Images.Count > 0 && !load.TakesImages {
 			findingsByLoad[i].Join(metrics.NoEffect("--images",
 				load.Name+" is a log, whose columns num_images and image_tokens give its images"))
@@ -155,22 +171,25 @@ func (c *Correction) addLoad(l *measurement.Load) {
 }
 
 // Opener returns a function for the Open field of a [measurement.Reader], which opens files with the user's settings.
-func Opener(settings config.Trace) func(path string, asLog bool) (trace.Trace, error) {
-	return func(path string, asLog bool) (trace.Trace, error) { return openTrace(settings, path, asLog) }
+// inputTokens is the length of the prompts in a file that lacks it, or 0.
+func Opener(settings config.Trace, inputTokens int32) func(path string, asLog bool) (trace.Trace, error) {
+	return func(path string, asLog bool) (trace.Trace, error) {
+		return openTrace(settings, inputTokens, path, asLog)
+	}
 }
 
 // openTrace opens a log or a benchmark result. The readers of benchmark results refuse a shared prefix, so such a file
 // is opened without that setting, and [measurement.Read] adds the prefix to the calls.
-func openTrace(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
+func openTrace(settings config.Trace, inputTokens int32, path string, asLog bool) (trace.Trace, error) {
 	settings.Path = []string{path}
 	if asLog && settings.Format == formats.Auto {
 		settings.Format = sheet.JSONName
 	}
 
-	t, err := settings.Open()
+	t, err := settings.OpenMeasurement(inputTokens)
 	if err != nil && settings.SharedPrefix > 0 {
 		settings.SharedPrefix = 0
-		if result, retryErr := settings.Open(); retryErr == nil && measurement.IsBenchmark(result) {
+		if result, retryErr := settings.OpenMeasurement(inputTokens); retryErr == nil && measurement.IsBenchmark(result) {
 			return result, nil
 		}
 	}

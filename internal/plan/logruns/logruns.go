@@ -28,8 +28,11 @@ import (
 type Set struct {
 	Tool  rundir.Tool // recorded as the writer of the runs
 	Whole bool        // keep all stages of a file in one run
+	// Remark, if set, receives each of the remarks on how the logs were read, once.
+	Remark func(text string)
 
-	reader measurement.Reader
+	reader  measurement.Reader
+	remarks []string
 }
 
 // TempError says that no temporary folder could be made, which is no fault of the input.
@@ -157,7 +160,8 @@ func IsLog(path string) bool {
 func (s *Set) Sources(path string, others []string) ([]*measurement.Source, error) {
 	settings, simulated := settingsOfItsRun(path, others)
 	s.reader.Stages = !s.Whole && !simulated
-	s.reader.Open = fit.Opener(settings)
+	s.reader.OneLog = !s.reader.Stages
+	s.reader.Open = fit.Opener(settings, 0)
 
 	sources, err := s.reader.Sources(path)
 	if err != nil {
@@ -167,6 +171,15 @@ func (s *Set) Sources(path string, others []string) ([]*measurement.Source, erro
 			return nil, userErr.Remedy("Or give %s.", inputs)
 		}
 		return nil, userErr.Remedy("Give %s.", inputs)
+	}
+
+	for _, source := range sources {
+		for _, text := range source.Remarks {
+			if s.Remark != nil && !slices.Contains(s.remarks, text) {
+				s.remarks = append(s.remarks, text)
+				s.Remark(text)
+			}
+		}
 	}
 	return sources, nil
 }

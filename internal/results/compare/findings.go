@@ -55,6 +55,7 @@ func (c *comparison) collectFindings() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
+	c.warnOfUnknownPrompts()
 	c.Findings.Join(study.WarnOfMixedCalibrations(
 		append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
 	if c.changesSection("sla.") {

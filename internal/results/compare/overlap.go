@@ -110,7 +110,8 @@ func (r *comparedRun) hasPromptsOf(other *comparedRun) bool {
 	if r.IsSummary() || other.IsSummary() {
 		meanInput, _ := r.MeanLengths()
 		otherMeanInput, _ := other.MeanLengths()
-		return math.Abs(meanInput-otherMeanInput) <= tolerance*meanInput
+		return r.lacksPromptLengths() || other.lacksPromptLengths() ||
+			math.Abs(meanInput-otherMeanInput) <= tolerance*meanInput
 	}
 
 	lengths := r.Requests.Numbers("input_tokens")

@@ -186,6 +186,18 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	return facts, err
 }
 
+// lacksPromptLengths reports whether a measurement has completed requests, but no count of their input tokens.
+func (r *comparedRun) lacksPromptLengths() bool {
+	return r.IsSummary() && r.Figure(summarykey.AccountingCompleted) > 0 && !(r.Figure(summarykey.TotalInputTokens) > 0)
+}
+
+func (c *comparison) warnOfUnknownPrompts() {
+	if slices.ContainsFunc(c.allRuns, (*comparedRun).lacksPromptLengths) {
+		c.Findings.Add("trace_reading",
+			"The measurements lack the lengths of their prompts, so Reprise could not check that both sides had the same prompts.")
+	}
+}
+
 func (r *comparedRun) hasUnfaithfulCalls() bool {
 	return r.Live.Get("fidelity.calls_unfaithful").Int() > 0
 }

@@ -115,7 +115,7 @@ func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
 	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 && userTokens > 0 &&
 		reuse.sharingDataSet == "" && !d.images().inDataSet {
-		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length"))
+		systemTokens = max(0, int(min(meanInput, MaxCallTokens))-userTokens-d.mean(currentPath+"user_context_length"))
 	} else {
 		reuse.unmodelledSharing = append(reuse.unmodelledSharing, verbatim...)
 	}

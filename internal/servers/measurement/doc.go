@@ -22,6 +22,9 @@
 // On both paths, the prompts of a benchmark get the shared prefixes, the repeats and the images that its settings
 // state (reuse.go, repeats.go, images.go). A finding names the settings that are not simulated (settings.go).
 //
+// A client's own rows enter these paths load by load, as the same requests do in a result of vllm bench serve
+// (client_rows.go, client_folder.go).
+//
 // # Example
 //
 // A result of vllm bench serve has 200 requests at 4 per second, their total tokens, and a median TPOT of

@@ -83,8 +83,8 @@ func readEvalScopeSettings(r *benchmarkResult, path string) error {
 	prefix := args.Get("prefix_length")
 	tokens := positiveNumber(prefix, "@this")
 	statesPrefix := prefix.Exists() && !isZero(prefix)
-	if statesPrefix && (tokens == 0 || tokens > maxCallTokens) {
-		valid := usererr.Words("a number of tokens from 0 to %s", human.Count(maxCallTokens))
+	if statesPrefix && (tokens == 0 || tokens > MaxCallTokens) {
+		valid := usererr.Words("a number of tokens from 0 to %s", human.Count(MaxCallTokens))
 		return usererr.Invalid("prefix_length", usererr.Words("%s", prefix.Raw), valid).At("benchmark_args.json")
 	}
 

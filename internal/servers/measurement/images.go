@@ -67,7 +67,7 @@ func (l *Load) HasImages() bool {
 // arguments count the images. vLLM's results state neither.
 func imagesOfServingBenchmark(v gjson.Result, completed int) (images Images) {
 	images.Tokens = int(min(
-		math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))), maxCallTokens/2))
+		math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))), MaxCallTokens/2))
 	name := dataSetOf(v)
 	if images.Tokens > 0 && (name == "" || name == "image") {
 		images.Count = positiveInt(v, "image_count")
@@ -200,7 +200,7 @@ func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages
 			continue
 		}
 
-		imageTokens := int32(min(int(n.Turn+1)*result.images.Tokens, maxCallTokens))
+		imageTokens := int32(min(int(n.Turn+1)*result.images.Tokens, MaxCallTokens))
 		if l.countsOnlyText {
 			if recorded.CachedTokens == n.InputTokens { // the trace reader has capped the hit at the text's length
 				recorded.CachedTokens += imageTokens

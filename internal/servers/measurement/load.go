@@ -57,12 +57,15 @@ type Load struct {
 	Unstreamed int
 	// DerivedTPOT is set if a summary lacks the TPOT, which then follows from its other metrics.
 	DerivedTPOT bool
+	// LacksPrompts is set if the lengths of the prompts are the user's, because the file has none.
+	LacksPrompts bool
 	// FromEnds is set if the log's timestamps are taken for ends, and the starts derived from them.
 	FromEnds bool
 
 	NotRead  []string // the columns of a log that were not read
 	Doubt    TimingWarning
 	Findings metrics.Findings
+	Remarks  []string // see [Source]
 
 	// RandomTokens is set if the prompts were random token ids, which choose other experts than text does.
 	RandomTokens bool
@@ -140,6 +143,8 @@ type Options struct {
 	Complete func(*serverinfo.Report, *Options) error
 	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
 	Open func(path string, asLog bool) (trace.Trace, error)
+	// InputTokens is the prompt length that Open gives the rows that have none, or 0.
+	InputTokens int32
 	// SharedPrefix is the number of tokens with which all prompts of a benchmark start, if the user says so.
 	SharedPrefix int
 	// Spread is the coefficient of variation of a summary's lengths, if the user states it.
@@ -171,8 +176,10 @@ var (
 	lengthFormats = append([]string{sheet.Name, sheet.JSONName, "burstgpt", "assumed"}, resultFormats...)
 )
 
-// IsBenchmark reports whether a benchmark tool wrote a trace.
-func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, t.Header().Format) }
+// IsBenchmark reports whether a benchmark tool wrote a trace, or it is one load of a client's test.
+func IsBenchmark(t trace.Trace) bool {
+	return slices.Contains(benchmarkFormats, t.Header().Format) || t.Report().IsLoadPart
+}
 
 // Read returns a load for each [Source] of a path, or one load for the folder of a run. A result is rebuilt from its
 // summary if it lacks the starts of its requests, or lists only a sample of them.
@@ -186,7 +193,7 @@ func Read(path string, opts Options) (loads []*Load, err error) {
 		return readRun(path, opts)
 	}
 
-	r := Reader{Open: opts.Open, Stages: opts.Rerun}
+	r := Reader{Open: opts.Open, Stages: opts.Rerun, InputTokens: opts.InputTokens}
 	defer r.Close()
 	sources, err := r.Sources(path)
 	if err != nil {
@@ -213,6 +220,9 @@ func loadsOf(sources []*Source, opts Options) (loads []*Load, err error) {
 			return nil, setting.InFile(s.Name, err)
 		}
 		l.Server = report
+		l.Remarks = s.Remarks
+		l.LacksPrompts = s.lacksPrompts
+		l.Findings.Join(s.Findings...)
 		loads = append(loads, l)
 	}
 	return loads, nil
@@ -272,8 +282,8 @@ var (
 			Remedy("Or give a benchmark's result (see reprise fit --help).")
 )
 
-// unmeasuredError returns the error for a trace without measured times. A trace reader takes measured times only
-// together with arrival times. If those are missing and the reader has a note on them, the error quotes that note.
+// unmeasuredError returns the error for a trace without measured times. Points in time are read only together with
+// arrival times. If those are missing and the reader has a note on them, the error quotes that note.
 // Otherwise the result is fallback.
 func unmeasuredError(r *trace.Report, fallback error) error {
 	notes := r.AllNotes()
@@ -296,6 +306,8 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 		return nil, unmeasuredError(t.Report(), errNoTimes)
 	}
 
+	isBenchmark := IsBenchmark(t)
+
 	// The times were measured with all logged cache hits, so keep those hits.
 	t, err := tasks.WithOppositeAssumption(t, tasks.UnexplainedHits)
 	if err != nil {
@@ -303,7 +315,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	}
 
 	load := &Load{
-		Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead,
+		Name: path, Digest: rundir.Digest(t), Benchmark: isBenchmark, NotRead: t.Report().NotRead,
 		LeftOut: map[string]int{}, timesByID: map[string]Times{},
 	}
 	load.Drafts = result.drafts
@@ -379,7 +391,9 @@ func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 		}
 	}
 
-	findings := rundir.TraceFindings(t, !l.Benchmark)
+	// The unit of a client's clock may be a guess, which matters unless its load is a closed loop.
+	dependsOnClock := !l.Benchmark || (t.Report().IsLoadPart && t.Report().Concurrency == 0)
+	findings := rundir.TraceFindings(t, dependsOnClock)
 	if fraction := float64(lostRows) / float64(lostRows+t.Report().Calls); fraction > maxLostFraction &&
 		findings.Has("rows_left_out") {
 		l.Findings.Add("rows_left_out",

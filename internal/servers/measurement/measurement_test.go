@@ -17,7 +17,7 @@ import (
 )
 
 func openAnyFormat(path string, _ bool) (trace.Trace, error) {
-	return formats.Open([]string{path}, formats.Options{})
+	return formats.Open([]string{path}, formats.Options{Measurement: true})
 }
 
 func readLoadsFromText(t *testing.T, text string, o Options) ([]*Load, error) {

@@ -61,8 +61,11 @@ const (
 	maxRepetitions        = 10
 )
 
-// maxCallTokens limits the lengths that a summary may state.
-const maxCallTokens = 1 << 24
+// MaxCallTokens limits the lengths that a summary may state.
+const MaxCallTokens = 1 << 24
+
+var errNoPace = usererr.New("the file does not say how its requests were sent").OfFlag("--rate").
+	Advise("", "Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf.")
 
 // rebuildLoad returns the load of a result that lacks the starts of its requests.
 func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
@@ -71,13 +74,12 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 		cmp.Or(opts.Pace.Concurrency, r.pace.Concurrency),
 		r.pace.Smoothness,
 	}
-	usable := func(l lengthStats) bool { return l.mean >= 1 && l.mean <= maxCallTokens/2 }
+	usable := func(l lengthStats) bool { return l.mean >= 1 && l.mean <= MaxCallTokens/2 }
 	switch {
 	case r.numCompleted == 0:
 		return nil, usererr.New("no request of the benchmark completed").Remedy(giveCompletedRequests)
 	case pace.Rate == 0 && pace.Concurrency == 0:
-		return nil, usererr.New("the file does not say how its requests were sent").OfFlag("--rate").
-			Advise("", "Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf.")
+		return nil, errNoPace
 	case r.requests == nil && !(usable(r.inputLen) && usable(r.outputLen)):
 		return nil, usererr.New("the file lacks the lengths of its prompts or outputs").
 			Remedy("Give a result that has its input and output token counts, or that lists each request.")
@@ -372,7 +374,7 @@ func (l lengthStats) atQuantile(quantile float64) int32 {
 	if quantile > 0.5 {
 		reach = max(0, reach+skew)
 	}
-	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), maxCallTokens))
+	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), MaxCallTokens))
 }
 
 // evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more evenly than

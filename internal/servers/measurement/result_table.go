@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
+	"github.com/reprise-sim/reprise/internal/trace"
+	"github.com/reprise-sim/reprise/internal/trace/sheet"
 )
 
 // resultLine is a row of a table of results, in the form in which vllm bench serve saves a result.
@@ -64,6 +66,33 @@ func IsResultTable(text []byte) bool {
 	return slices.ContainsFunc(tablesIn(text), func(rows [][]string) bool {
 		return listsRuns(rows) || listsRuns(transposed(rows))
 	})
+}
+
+// opensResultTable reports whether a file that has been read as a log is a table of results. Several rows at each load
+// are requests, unless they are few and have a throughput.
+func opensResultTable(path string, log trace.Trace) bool {
+	if log.Header().Format != sheet.Name {
+		return false
+	}
+
+	head, _ := textfile.ReadHead(path, maxTableBytes) // it has just been read as a trace
+	report := log.Report()
+	if summarizesRuns(head) {
+		return true
+	}
+	if report.Untimed == 0 {
+		return false
+	}
+
+	const several, many = 5, 10
+	if test := report.LoadTest; test != nil {
+		rowsPerLoad := report.Rows / len(test.Parts)
+		hasThroughput := throughputHeading.MatchString(strings.ToLower(strings.Join(report.NotRead, " ")))
+		if rowsPerLoad >= many || (rowsPerLoad >= several && !hasThroughput) {
+			return false
+		}
+	}
+	return IsResultTable(head)
 }
 
 // summarizesRuns is [IsResultTable] for a file that also reads as a log of timed requests. Only a heading can prove that wrong.

@@ -55,6 +55,7 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 		return errors.Join(err, draft.Abort())
 	}
 
+	summary.Findings.Join(s.Findings...)
 	config := runs.LogConfig(s.Load(), !traceInfo.Recording && s.coversPeriod())
 	return draft.Close(&rundir.Info{
 		Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured,
@@ -119,7 +120,7 @@ func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 	}
 	if figures.Completed > 0 {
 		total := func(mean float64) int64 {
-			return cmp.Or(int64(math.Round(min(mean, maxCallTokens)*float64(figures.Completed))), -1)
+			return cmp.Or(int64(math.Round(min(mean, MaxCallTokens)*float64(figures.Completed))), -1)
 		}
 		summary.InputTokens = total(figures.InputTokens)
 		summary.OutputTokens = total(figures.OutputTokens)

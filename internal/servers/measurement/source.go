@@ -19,10 +19,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/setting"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/trace"
-	"github.com/reprise-sim/reprise/internal/trace/sheet"
 )
 
 // Source is one measurement: a log, or one run of a benchmark.
@@ -31,9 +31,21 @@ type Source struct {
 	Name string
 	// Trace holds its requests. It is nil for a result that lacks their starts, or lists only a sample.
 	Trace trace.Trace
+	// Findings say how its file or its folder was read. Remarks has the texts of those that a terminal shows at once.
+	Findings metrics.Findings
+	Remarks  []string
+
+	lacksPrompts bool          // a client's rows have no prompt lengths
+	clientRows   *trace.Report // of a client's rows that are kept only as a result, or nil
 
 	result benchmarkResult // zero for a log
 	digest string          // identifies a source without a Trace
+}
+
+// addRemark records a choice that the reader has made for the user.
+func (s *Source) addRemark(format string, args ...any) {
+	s.Findings.AddAtMost(metrics.Note, "trace_reading", format, args...)
+	s.Remarks = append(s.Remarks, fmt.Sprintf(format, args...))
 }
 
 // Reader finds the measurements in files and folders. Close it after the last use of those measurements.
@@ -42,6 +54,10 @@ type Reader struct {
 	Open func(path string, asLog bool) (trace.Trace, error)
 	// Stages makes each run in a file a source of its own, even if all form one trace.
 	Stages bool
+	// OneLog keeps the loads of a client's file or folder together, if their rows can run at their written times.
+	OneLog bool
+	// InputTokens is the prompt length that Open gives the rows that have none, or 0.
+	InputTokens int32
 
 	tempDirs []string
 }
@@ -114,7 +130,7 @@ func resultsIn(dir string, depth int) (files []string) {
 }
 
 // Sources returns the measurements of a file, of a folder, or of standard input if path is "-". A folder without
-// results is one log in parts.
+// results or load tests is one log in parts.
 func (r *Reader) Sources(path string) (sources []*Source, err error) {
 	name := path
 	if path == "-" {
@@ -132,8 +148,13 @@ func (r *Reader) Sources(path string) (sources []*Source, err error) {
 
 	files := ResultsIn(path)
 	if files == nil {
+		if sources, err := r.sourcesOfClientFolder(path); sources != nil || err != nil {
+			return sources, err
+		}
 		return r.sourcesOfFile(path, path)
 	}
+
+	files, warmUps := withoutWarmUps(path, files)
 	for _, file := range files {
 		fileSources, err := r.sourcesOfFile(file, file)
 		if err != nil {
@@ -141,6 +162,8 @@ func (r *Reader) Sources(path string) (sources []*Source, err error) {
 		}
 		sources = append(sources, fileSources...)
 	}
+
+	noteSkipped(sources, path, warmUps, warmUpReason)
 
 	// A run that was both printed and saved counts only once.
 	return slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool {
@@ -177,13 +200,7 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 		return r.sourcesOfEngineLog(name, path)
 	}
 
-	opened, traceErr := r.Open(path, false)
-	if traceErr == nil && opened.Header().Format == "mooncake" && opened.Report().Measured == 0 {
-		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
-			opened = log
-		}
-	}
-
+	opened, traceErr := r.openLog(path)
 	if traceErr == nil && IsBenchmark(opened) && opened.Report().Calls > 0 && opened.Report().OutputTokens == 0 {
 		return nil, fmt.Errorf("%s: %w", name, errNoText)
 	}
@@ -191,21 +208,21 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 		return []*Source{{Name: name, Trace: opened, result: aiperfSummary(path)}}, nil
 	}
 
-	if traceErr == nil && opened.Header().Format == sheet.Name {
-		head, _ := textfile.ReadHead(path, maxTableBytes) // it has just been read as a trace
-		if summarizesRuns(head) || (opened.Report().Untimed > 0 && IsResultTable(head)) {
-			return nil, ErrResultTable.At(name)
-		}
+	if traceErr == nil && opensResultTable(path, opened) {
+		return nil, ErrResultTable.At(name)
 	}
 
 	// A file that is no trace may be a benchmark's summary, and some formats are both.
 	var text []byte
-	if traceErr != nil || slices.Contains(resultFormats, opened.Header().Format) {
+	if traceErr != nil || slices.Contains(resultFormats, opened.Header().Format) || mayBeSummary(opened) {
 		text, _ = textfile.ReadFile(path) // If it is no result, the trace readers' error is returned below.
 	}
 	results := readResults(text)
+	if results == nil && traceErr == nil {
+		return r.sourcesOfLog(name, opened)
+	}
 	if results == nil {
-		return []*Source{{Name: name, Trace: opened}}, cmp.Or(UnsupportedFormatError(name, text), traceErr)
+		return nil, cmp.Or(UnsupportedFormatError(name, text), traceErr)
 	}
 	if err := checkTimesAreUsable(name, results); err != nil {
 		return nil, err
@@ -233,6 +250,7 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	// Runs with the starts of all requests form one trace, unless the caller wants the stages.
 	// Several runs have no common pace.
 	hasStarts := traceErr == nil &&
+		IsBenchmark(opened) &&
 		opened.Report().Untimed == 0 &&
 		!slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
 	if hasStarts && (len(results) == 1 || !r.Stages) {
@@ -242,6 +260,17 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 		return []*Source{{Name: name, Trace: opened, result: results[0]}}, nil
 	}
 	return r.sourcesOfResults(name, text, results, hasStarts)
+}
+
+// openLog opens a trace with the reader that finds its measured times.
+func (r *Reader) openLog(path string) (trace.Trace, error) {
+	opened, err := r.Open(path, false)
+	if err == nil && opened.Header().Format == "mooncake" && opened.Report().Measured == 0 {
+		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
+			return log, nil
+		}
+	}
+	return opened, err
 }
 
 // sourcesOfEngineLog reads the results within an engine's log. Each result is attributed to the server that started
@@ -359,6 +388,10 @@ func (s *Source) pace() Pace {
 }
 
 func (s *Source) buildLoad(opts Options) (*Load, error) {
+	if err := s.checkClientRows(opts); err != nil {
+		return nil, err
+	}
+
 	if s.Trace == nil {
 		derived := s.result.deriveTPOT()
 

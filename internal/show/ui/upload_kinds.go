@@ -110,6 +110,8 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 
 	// A file that is not a trace, or from whose counters a trace must be rebuilt, may be an engine log.
 	lacksRequestRows := err != nil || log.Format == frommetrics.Format
+	clientKind := measurement.ClientFileKindOf(file.path)
+	mayBeResult := clientKind != measurement.FileWithoutPrompts && !traffic.IsSavedPage(file.path)
 	switch kind := enginelog.KindOf(file.path); {
 	case lacksRequestRows && kind == enginelog.Alone:
 		file.kind = logExcerpt
@@ -117,7 +119,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 			file.kind = engineLog
 		}
 		file.hasRequests = err == nil
-	case lacksRequestRows && kind == enginelog.WithResult:
+	case lacksRequestRows && kind == enginelog.WithResult, clientKind == measurement.LoadTestFile:
 		file.kind = benchmarkFile
 	case err == nil && !slices.Contains(benchmarkFormats, log.Format):
 		file.kind = logFile
@@ -132,7 +134,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 	case err != nil && asCommandError(err).needsMatch():
 		file.kind = logFile
 		file.isPrometheus = true
-	case err == nil, !traffic.IsSavedPage(file.path) && s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
+	case err == nil, mayBeResult && s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
 		file.kind = benchmarkFile
 	case guess == inputs.LaunchScript:
 		file.kind = scriptFile

@@ -47,6 +47,10 @@ type Options struct {
 	// version 0.16.0 or earlier need that, to be matched with their log.
 	KeepLookups bool
 
+	// Measurement and InputTokens are those of [sheet.Options]. Other formats ignore them.
+	Measurement bool
+	InputTokens int32
+
 	timesInMs bool // the log has Mooncake's field names, so its times are in ms
 }
 
@@ -132,6 +136,11 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 func detectAndOpen(inputs []*trace.Input, userPaths []string, o Options) (trace.Trace, error) {
 	judge := sheet.NewMessageJudge(inputs...)
 	format, err := chooseFormat(inputs, o.Format, judge)
+	if err == nil || withoutAuto(o.Format) == "" {
+		if t, err := o.tryClientFile(inputs, format); t != nil || err != nil {
+			return t, err
+		}
+	}
 	if o.columnsImplyLog(format, err) {
 		format, err = formatByName(sheet.Name)
 	}

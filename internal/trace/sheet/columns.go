@@ -58,6 +58,9 @@ type columnSet struct {
 	explicitUnit    *timeUnit       // arrival unit from the header or the user, or nil
 	defaultUnit     *timeUnit       // unit of times from the start, unless explicitUnit is set
 
+	loadColumns  [numLoadKinds]int // -1 for none
+	lacksPrompts bool              // see [columnSet.reserveInputColumn]
+
 	byMeaning             [numMeanings][]int // columns of each meaning, best first
 	hasSingleSession      bool               // one session id covers the whole log, so its column is not read
 	hasNonIntegerPriority bool               // some priority is not an integer, so its column is not read
@@ -166,6 +169,7 @@ func (c *columnSet) resolveColumns() {
 	}
 	c.findMeanings()
 	c.findTextColumns()
+	c.findLoadColumns()
 
 	// Splitters fill only the JSON cells that may be needed: those of the columns that are read, may be read later, or
 	// are in suspectColumns.
@@ -183,6 +187,7 @@ func (c *columnSet) resolveColumns() {
 	for _, s := range c.suspectColumns {
 		wanted = append(wanted, s.column)
 	}
+	wanted = append(wanted, c.loadColumns[:]...)
 	c.markWanted(slices.AppendSeq(wanted, maps.Values(c.userColumns)))
 	c.isResolved = true
 	c.hasNewColumns = false
@@ -223,7 +228,11 @@ func (c *columnSet) findRole(role columnRole) []int {
 	}
 
 	// The exporter's counts may first appear in a later row, so reserve their column.
-	if name := c.exporter.expectedCounts[role]; len(columns) == 0 && name != "" {
+	name := c.exporter.expectedCounts[role]
+	if role == roleInput && c.lacksPrompts {
+		name = cmp.Or(name, "input_tokens")
+	}
+	if len(columns) == 0 && name != "" {
 		if c.lookUpColumn(name) < 0 {
 			c.addColumn(name, notYetSeen)
 		}
@@ -405,6 +414,7 @@ func (f *fileLayout) noteChoices(report *trace.Report) {
 			subjects[roleArrival] = "arrival times are the real send times: they"
 		}
 	case !f.isUserNamed("time"):
+		report.TimeFlag = f.suggestedTimeFlag
 		addNote(report, &report.OnArrivals, fmt.Sprintf(
 			"no arrival times: the columns are %s; known names include %s, and %s names another",
 			f.nameList(), roleNameExamples[roleArrival], f.suggestedTimeFlag))

@@ -58,11 +58,20 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 		}
 	}
 
+	format.loadTestErr = format.describeLoadTest(report)
+	report.IsLoadPart = format.isPart
+
 	var notRead []string
 	for _, in := range format.inputs {
 		if s := r.sumsByFile[in]; s != nil && s.numRows > 0 {
 			format.describeFile(format.files[in], s, report)
-			notRead = append(notRead, slices.DeleteFunc(format.files[in].unreadNames(report.HasAdapters), func(name string) bool {
+			report.LacksPrompts = report.LacksPrompts || format.files[in].lacksPrompts
+
+			unread := format.files[in].unreadNames(report.HasAdapters)
+			if report.LoadTest != nil || format.isPart {
+				unread = format.files[in].withoutLoadColumns(unread)
+			}
+			notRead = append(notRead, slices.DeleteFunc(unread, func(name string) bool {
 				return slices.Contains(notRead, name)
 			})...)
 		}
@@ -177,7 +186,8 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 // because the joined logs of several servers look the same. A log with sessions may be sorted by them.
 func (f *logFormat) noteClockRestarts(report *trace.Report) {
 	countsFromZero := f.reading().Origin == "0" && !f.hasMixedClocks
-	if report.ClockRestarts == 0 || !countsFromZero || report.HasSessions {
+	isExplained := report.LoadTest != nil && report.LoadTest.Conflict != nil
+	if report.ClockRestarts == 0 || !countsFromZero || report.HasSessions || isExplained {
 		return
 	}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/files/table"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
@@ -38,7 +39,7 @@ const (
 var measureNames = [numMeasures][]string{
 	measureTTFT: columnKeys(`ttft time_to_first_token time_to_first_chunk first_token_latency first_token_duration`),
 	measureLatency: columnKeys(`e2e e2el e2e_latency end_to_end_latency e2e_request_latency total_latency latency total_duration duration
-		response_time total_time elapsed elapsed_time time_to_last_token`),
+		response_time total_time elapsed elapsed_time time_to_last_token end_to_end wall_time total`),
 	measureTPOT:       columnKeys(`tpot time_per_output_token inter_token_latency`),
 	measureFirstToken: columnKeys(`completion_start_time first_token_time first_token_at first_token_timestamp`),
 	measureEnd:        columnKeys(`end_time ended_at end_timestamp finished_at finish_time completed_at`),
@@ -47,7 +48,7 @@ var measureNames = [numMeasures][]string{
 	measureStatus: columnKeys(
 		`status status_code http_status http_status_code response_code outcome finish_reason`),
 	measureError:     columnKeys(`error error_type error_code error_message`),
-	measureSucceeded: columnKeys(`success succeeded`),
+	measureSucceeded: columnKeys(`success succeeded ok`),
 	measureCancelled: columnKeys(`cancelled canceled was_cancelled aborted`),
 }
 
@@ -64,7 +65,8 @@ func measureOf(key string) (m measureKind, rank int, unit *timeUnit) {
 				continue
 			}
 			unit := unitNamed(strings.TrimPrefix(after, "in"))
-			if after == "" || (unit != nil && m <= measureEnd) {
+			needsUnit := name == "total" // by itself, it may count anything
+			if (after == "" && !needsUnit) || (unit != nil && m <= measureEnd) {
 				return m, rank, unit
 			}
 		}
@@ -147,7 +149,14 @@ func (c *columnSet) namesMeasuredTimes() bool {
 // findMeasures finds the measured times of a file, whose clock must be known.
 func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	measures := f.findMeasureColumns()
-	if f.firstTimeText == "" || !measures.isTimed() {
+
+	// Only a measurement has a use for durations without a clock.
+	keepsDurations := f.options.Measurement && !f.hasRole(roleArrival)
+	if keepsDurations {
+		measures.columns[measureFirstToken] = nil
+		measures.columns[measureEnd] = nil
+	}
+	if (f.firstTimeText == "" && !keepsDurations) || !measures.isTimed() {
 		return f.keepOnlyOutcomes(measures)
 	}
 
@@ -159,6 +168,10 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 		}
 	}
 
+	if keepsDurations {
+		f.findUnits(measures, rows)
+		return measures
+	}
 	f.reassignStamps(measures, rows)
 
 	// Drop the columns of times that cannot be read, or that usually lie before the arrival.
@@ -405,9 +418,11 @@ func (r *logRow) attachResult(n *trace.Node, isTimed bool, slab *trace.Slab) {
 		return
 	}
 
+	// The times of a row without an arrival count from its own start.
+	startMs := optional.IfNaN(r.timeMs, 0)
 	result, recorded := &r.result, slab.Recorded()
 	*recorded = trace.Recorded{
-		StartMs: r.timeMs, FirstTokenMs: r.timeMs + result.ttftMs, EndMs: r.timeMs + result.latencyMs,
+		StartMs: startMs, FirstTokenMs: startMs + result.ttftMs, EndMs: startMs + result.latencyMs,
 		Instance: result.instance, CachedTokens: max(0, min(r.cachedTokens, r.inputTokens)),
 	}
 	n.Details.Recorded = recorded

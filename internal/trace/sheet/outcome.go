@@ -53,6 +53,7 @@ func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 	if err := r.checkIsRequest(file, row); err != nil {
 		return err
 	}
+	r.surveyRequest(file, row, false)
 
 	reason := file.failureReason(r.cells)
 	isListed := reason == tasks.FailedRequest &&

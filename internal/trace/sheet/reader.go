@@ -164,6 +164,9 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 		r.noteUnknownCacheStatus(file)
 	}
 	r.readServingResult(file, row, slab)
+	if file.ignoresClock {
+		row.timeMs = trace.Untimed()
+	}
 	if err := r.readIdentity(file, row, slab); err != nil {
 		return err
 	}
@@ -242,8 +245,10 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 	if err := r.checkIsRequest(file, row); err != nil {
 		return err
 	}
+	r.surveyRequest(file, row, true)
 
-	if id := file.cellFor(colRequestID, r.cells); id != "" {
+	// A repeated load may repeat its ids, and on a restarted clock even its times.
+	if id := file.cellFor(colRequestID, r.cells); id != "" && !file.ignoresClock {
 		row.idHash = token.Identity(id)
 		row.requestHash = uint64(token.Chain(
 			token.Key(row.idHash),

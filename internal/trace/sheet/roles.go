@@ -28,7 +28,7 @@ var roleNames = [numRoles][]string{
 		request_start_time request_start request_timestamp request_created_at requested_at received_at created_time created_at created
 		time_generated event_time datetime ts start time request_time date unix_time epoch create_time
 		scheduled_send_time scheduled_time scheduled_at scheduled planned_send_time planned_time planned_at planned logging_time
-		timestamp_start`),
+		timestamp_start t_send submit_time submit_offset`),
 	roleInput: columnKeys(`context_tokens request_tokens prefill_tokens input_tokens input_length prompt_tokens prompt_length input_len prompt_len
 		input_token_count prompt_token_count token_count_prompt native_tokens_prompt tokens_prompt tokens_in tokens_input in_tokens
 		input_usage usage_input req_units prompt_eval_count input_sequence_length isl input_token prompt_token`),

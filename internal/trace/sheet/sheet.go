@@ -66,6 +66,8 @@ type fileLayout struct {
 	hasRows           bool  // validation has read a complete row
 	tornLineCandidate int32 // the last line that validation has read, if it is cut off (torn)
 	tornLine          int32 // the line that is left out as torn
+
+	ignoresClock bool // the rows are a part whose start times contradict its load
 }
 
 // timeColumnError rejects the file's arrival column as a whole.
@@ -111,6 +113,10 @@ type logFormat struct {
 	filler           gapFiller
 	failures         []failedRequest
 	numFailedAnswers int // rows that failed after some output
+
+	survey      *loadSurvey // nil unless the file may be a load test
+	loadTestErr error       // applies only if the pass that found it is the last
+	isPart      bool        // the input is one load of such a test
 }
 
 // newFormat reads the start of each file.
@@ -140,13 +146,23 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		return err
 	}
 
-	columns := findColumns(head, &f.options, readerkit.PartitionsOf(in.Path()))
+	partitions := readerkit.PartitionsOf(in.Path())
+	if list := f.options.lists[in]; list != nil {
+		partitions = slices.Concat(list.inherited, partitions)
+		head, _, err = HeadOf(list.sample)
+		if err != nil {
+			return err
+		}
+	}
+
+	columns := findColumns(head, &f.options, partitions)
 	if columns == nil {
 		const header = "a header like timestamp,input_tokens,output_tokens"
 		message := usererr.New("the file has no column names").Remedy("Begin it with %s.", header)
 		return trace.Place{File: in, Line: skippedLines + 1}.Fault("", "no column names", header).Worded(message)
 	}
 
+	columns.reserveInputColumn(head)
 	file := &fileLayout{
 		columnSet:      columns,
 		headerPlace:    trace.Place{File: in, Line: skippedLines + int32(max(columns.Line, 1))},
@@ -242,6 +258,7 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 		f.otherModels = readerkit.ModelCounts{}
 		f.filler = gapFiller{}
 		f.failures = nil
+		f.survey = f.newSurvey()
 		rows, err := trace.OpenRows(f.inputs, &f)
 
 		// Read again if this pass found new columns, lookups, rows of sums or a torn last line, or disproved an assumption.
@@ -265,6 +282,10 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 			rows.Report().AddNote(note)
 		}
 
+		if f.loadTestErr != nil {
+			return nil, f.loadTestErr
+		}
+
 		f.isValidated = true
 		f.pendingLenders = nil
 		if err := f.checkText(rows); err != nil {
@@ -279,10 +300,10 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 func (f *logFormat) resolveNewColumns() (changed bool) {
 	for _, file := range f.files {
 		if file.hasNewColumns {
-			before := file.usedColumns()
+			before, loadsBefore := file.usedColumns(), file.loadColumns
 			file.resolveColumns()
 			file.adoptOutcomes()
-			changed = changed || !slices.Equal(before, file.usedColumns())
+			changed = changed || !slices.Equal(before, file.usedColumns()) || loadsBefore != file.loadColumns
 		}
 	}
 	return changed

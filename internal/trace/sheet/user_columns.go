@@ -37,6 +37,9 @@ type Columns struct {
 	Adapter    string `yaml:"adapter,omitempty" json:"adapter,omitempty" doc:"name of the LoRA adapter"`
 	BlockIDs   string `yaml:"block_ids,omitempty" json:"block_ids,omitempty" doc:"list of the ids or hashes of the prompt's blocks"`
 	Messages   string `yaml:"messages,omitempty" json:"messages,omitempty" doc:"list of the request's messages, or its whole body, for the tokenizer"`
+
+	Concurrency string `yaml:"concurrency,omitempty" json:"concurrency,omitempty" doc:"number of clients of the load test that sent the request"`
+	Rate        string `yaml:"rate,omitempty" json:"rate,omitempty" doc:"requests per second of the load test that sent the request"`
 }
 
 // NoColumn, as a name in [Columns], says that a log lacks the property, even if a column has a known name for it.
@@ -68,6 +71,8 @@ func (c Columns) settings() []columnSetting {
 		{"adapter", c.Adapter},
 		{"block_ids", c.BlockIDs},
 		{messagesSettingKey, c.Messages},
+		{"concurrency", c.Concurrency},
+		{"rate", c.Rate},
 	}
 }
 

@@ -70,7 +70,7 @@ func explainSource(source *measurement.Source, dir string, opts explain.Options,
 	if source.Trace == nil {
 		figures := source.Figures()
 		text := strings.Join(summarize(figures, source.Load(), opts.Target), " ")
-		return &Log{Text: text, Findings: figures.Findings()}, nil
+		return &Log{Text: text, Findings: slices.Concat(figures.Findings(), source.Findings)}, nil
 	}
 
 	opts.Log = source.Trace

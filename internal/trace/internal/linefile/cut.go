@@ -98,6 +98,11 @@ func (s *valueSplitter) valueEnd(text []byte) int {
 	return -1
 }
 
+// IsClosed reports whether a JSON value that is an object or an array has its end.
+func IsClosed(value []byte) bool {
+	return len(value) == 0 || (value[0] != '{' && value[0] != '[') || new(valueSplitter).valueEnd(value) >= 0
+}
+
 // Rows reads the rows of a file, like [Lines].
 type Rows interface {
 	Next() (Line, error)

@@ -27,6 +27,9 @@ type File struct {
 	isParquet    bool     // the text is the table as CSV
 	unpackedFile *os.File // the text of a file that is not stored as plain UTF-8, nil before Unpack
 	unpackedSize int64
+
+	whole  *File // the file of which this is a section, or nil
+	offset int64 // of a section in rawFile, which then holds plain text
 }
 
 // Open opens a file; "-" is standard input. Input that cannot be reread, such as a pipe, is copied to
@@ -164,6 +167,10 @@ func (f *File) TextSize() int64 {
 
 // Unchanged checks that the size and modification time have not changed since Open.
 func (f *File) Unchanged() error {
+	if f.whole != nil {
+		return f.whole.Unchanged()
+	}
+
 	info, err := f.rawFile.Stat()
 	if err != nil {
 		return err
@@ -181,7 +188,7 @@ func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
 		return io.NopCloser(io.NewSectionReader(f.unpackedFile, 0, f.unpackedSize)), nil
 	}
 
-	var stored io.Reader = io.NewSectionReader(f.rawFile, 0, f.size)
+	var stored io.Reader = io.NewSectionReader(f.rawFile, f.offset, f.size)
 	if sum != nil {
 		stored = io.TeeReader(stored, sum)
 	}
@@ -240,4 +247,13 @@ func (f *File) Unpack() error {
 
 	f.unpackedFile, f.unpackedSize = temp, n
 	return nil
+}
+
+// Section returns the text from one offset to before another, as a file with the same path.
+func (f *File) Section(from, to int64) (*File, error) {
+	if err := f.Unpack(); err != nil {
+		return nil, err
+	}
+	text := cmp.Or(f.unpackedFile, f.rawFile)
+	return &File{path: f.path, rawFile: text, whole: f, offset: f.offset + from, size: to - from}, nil
 }

@@ -189,7 +189,7 @@ func (f *File) Window() *Window {
 	case f.unpackedFile != nil:
 		return &Window{f: f.unpackedFile}
 	case f.isPlain():
-		return &Window{f: f.rawFile}
+		return &Window{f: io.NewSectionReader(f.rawFile, f.offset, f.size)}
 	}
 	panic("linefile: a compressed file has no offsets before it is unpacked")
 }
