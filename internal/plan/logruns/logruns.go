@@ -42,6 +42,7 @@ type TempError struct{ error }
 func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	// Replace each log by the temporary runs of its loads.
 	nameByDir := map[string]string{}
+	argumentByDir := map[string]string{}
 	hitRatioByDir := map[string]*float64{}
 	logByDir := map[string]trace.Trace{}
 	runPaths := make([][]string, len(paths))
@@ -69,6 +70,9 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 					return nil, err
 				}
 				nameByDir[dir] = source.Name
+				if len(sources) > 1 && path != "-" {
+					argumentByDir[dir] = logName(path, slices.Concat(paths...))
+				}
 				logByDir[dir] = source.Trace
 				runPaths[g] = append(runPaths[g], dir)
 			}
@@ -80,6 +84,7 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	for _, r := range slices.Concat(groups...) {
 		r.PrefixHitRatio = hitRatioByDir[r.Dir]
 		r.Log = logByDir[r.Dir]
+		r.Argument = argumentByDir[r.Dir]
 		if name, ok := nameByDir[r.Dir]; ok {
 			r.Name = logName(name, slices.AppendSeq(slices.Concat(paths...), maps.Values(nameByDir)))
 		}

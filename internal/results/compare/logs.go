@@ -53,35 +53,6 @@ func mixesLoads(logs []*comparedRun) bool {
 	return maxRate > maxRatio*minRate
 }
 
-// warnOfWarmCache warns if one side's TTFT is far lower than its TPOT suggests, and the sides are logs that do not all
-// report cache hits. It looks at the quickest tenth of the requests, which hardly queued.
-func (c *comparison) warnOfWarmCache() {
-	const quickest, suspectRatio = 0.1, 0.5
-	hits := c.summaryMeanBySide(cacheHitRatioPath)
-	hitsKnown := !math.IsNaN(hits[0] + hits[1])
-	if !c.Base.Log || !c.New.Log || hitsKnown {
-		return
-	}
-
-	var ttft, tpot [2]float64 // means over the logs of a side
-	for _, r := range c.allRuns {
-		numLogs := float64(len(c.runsBySide[r.side]))
-		ttft[r.side] += stats.Quantile(stats.Sorted(r.shownTTFTsMs()), quickest) / numLogs
-		tpot[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TPOT.Column)), quickest) / numLogs
-	}
-
-	// A faster server shortens TTFT and TPOT alike, while cache hits mainly shorten TTFT.
-	for side, name := range sideNames {
-		ttftRatio := ttft[side] / ttft[1-side]
-		if ttftRatio < suspectRatio*min(1, tpot[side]/tpot[1-side]) {
-			c.Findings.Add("reuse_differs",
-				"The quickest requests of the %s side had their first token in %s, against %s, which their TPOT does not explain. "+
-					"If its prompts were cached, as when a benchmark is repeated, the server is not faster. Measure again with new prompts.",
-				name, human.Duration(ttft[side]), human.Duration(ttft[1-side]))
-		}
-	}
-}
-
 // trafficFacts returns what a log shows of its requests and its servers.
 func (r *comparedRun) trafficFacts() (facts []runFact) {
 	add := func(name string, v float64, format func(float64) string) {

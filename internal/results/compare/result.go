@@ -6,6 +6,7 @@
 package compare
 
 import (
+	"cmp"
 	"encoding/json"
 	"math"
 
@@ -147,9 +148,18 @@ type Side struct {
 
 	// LacksName is set for several runs without a folder of their own. Name is then made from that of the first.
 	LacksName bool `json:"-"`
+	// Argument names the folder or file that holds the side's benchmarks at all loads, or is "". Name tells the loads
+	// apart, and a screen that states the load shows this instead.
+	Argument string `json:"-"`
 	// EqualLengths is set if the traffic is synthetic, and its lengths do not vary.
 	EqualLengths bool `json:"-"`
 }
+
+// Label returns the side's name on a screen that states its load.
+func (s *Side) Label() string { return cmp.Or(s.Argument, s.Name) }
+
+// IsUnnamed reports whether the side's [Side.Label] is only made from the name of its first run.
+func (s *Side) IsUnnamed() bool { return s.LacksName && s.Argument == "" }
 
 // Difference is a property that differs between runs, with its value on each side.
 type Difference struct {

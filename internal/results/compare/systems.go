@@ -55,9 +55,14 @@ var ErrNoCommonLoad = errors.New("the sides have no load in common")
 // compareByLoad compares the loads that both sides have, the lightest first. The gates cannot pass if the new side
 // lacks a load of the base side. If each side has just one load, the two are compared even if they differ.
 func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err error) {
+	baseArgument, newArgument := soleArgument(base, new), soleArgument(new, base)
 	if len(base) == 1 && len(new) == 1 {
 		r, err := Runs(base[0], new[0], o)
-		return []*Result{r}, err
+		if err != nil {
+			return nil, err
+		}
+		r.Base.Argument, r.New.Argument = baseArgument, newArgument
+		return []*Result{r}, nil
 	}
 
 	slices.SortStableFunc(base, func(a, b []*runs.Run) int { return compareLoads(a[0], b[0]) })
@@ -76,6 +81,7 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 			return nil, err
 		}
 		c.Load = loadLabel(baseGroup, allGroups)
+		c.Base.Argument, c.New.Argument = baseArgument, newArgument
 		new = slices.Delete(new, i, i+1)
 		loads = append(loads, c)
 		results = append(results, &c.Result)
@@ -102,6 +108,18 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 
 	checkGates(loads...)
 	return results, nil
+}
+
+// soleArgument returns the argument that all runs of a side come from, and none of the other side. Otherwise it
+// returns "".
+func soleArgument(side, other [][]*runs.Run) string {
+	all := slices.Concat(side...)
+	isOfArgument := func(r *runs.Run) bool { return r.Argument == all[0].Argument }
+	isOfAnother := func(r *runs.Run) bool { return !isOfArgument(r) }
+	if all == nil || slices.ContainsFunc(all, isOfAnother) || slices.ContainsFunc(slices.Concat(other...), isOfArgument) {
+		return ""
+	}
+	return all[0].Argument
 }
 
 // compareLoads orders benchmarks by their load, and then by their tokens.

@@ -41,6 +41,8 @@ type Run struct {
 	PrefixHitRatio *float64
 	// Log is the log or recording from which the run was made, or nil.
 	Log trace.Trace
+	// Argument names the folder or file from which the run was made, if that gave several runs. Otherwise it is "".
+	Argument string
 
 	unfinishedErr *usererr.Error // set if the replay that the run belongs to is incomplete
 

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
@@ -10,6 +11,29 @@ import (
 
 // minDrawback is the relative change from which an answer states a figure in which its winner is worse.
 const minDrawback = 0.1
+
+// contestingFigures returns the figures that keep the deciding ones from naming a better side.
+func contestingFigures(c *compare.Result, deciding []compare.Figure) []compare.Figure {
+	return slices.Concat(opposingMeans(c, deciding), contestingTTFT(c, deciding))
+}
+
+// opposingMeans returns the means that clearly favour the other side than a quoted percentile of their latency does, as
+// when short requests go first. A mean leaves out lost requests, so it never speaks for a side that did less of the work.
+func opposingMeans(c *compare.Result, quoted []compare.Figure) []compare.Figure {
+	return lists.Filter(sortedByChange(c), func(mean compare.Figure) bool {
+		favoured := &c.Base
+		if mean.HasImproved() {
+			favoured = &c.New
+		}
+
+		isOpposed := func(f compare.Figure) bool {
+			return f.Subject() == mean.Subject() && f.HasImproved() != mean.HasImproved() && changesBy(&f, minNoticeableChange)
+		}
+		mayBeChance := mean.Low <= 1 && mean.High >= 1
+		isClear := changesBy(&mean, minDrawback) && !mayBeChance && favoured.LessWork == ""
+		return strings.HasPrefix(mean.Key, "mean_") && !mean.Primary && isClear && slices.ContainsFunc(quoted, isOpposed)
+	})
+}
 
 // contestingTTFT returns the primary figures that keep TTFT from naming a faster side, the largest change first. That
 // happens if TTFT alone decides between setups with other hardware or kernels, and another figure moved against it. In

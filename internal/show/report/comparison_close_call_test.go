@@ -115,3 +115,29 @@ func TestOpposingFiguresWithinTheErrorDoNotSeemToDecide(t *testing.T) {
 	expect.Same(t, "the second sentence", comparisonAnswer(r, namesOf(r)).Reasons,
 		[]string{"On the other hand, p90 TPOT is 15 % lower, which is within the prediction error."})
 }
+
+func TestAPercentileNamesNoWinnerAgainstItsMean(t *testing.T) {
+	const slower = "b is slower than a: E2E is 6.0 % higher"
+	for _, c := range []struct {
+		name           string
+		meanMs         compare.Number
+		mayBeChance    bool
+		lessWork, want string
+	}{
+		{name: "a much better mean", meanMs: 74, want: "E2E is 6.0 % higher in b than in a, but E2E is 26 % lower"},
+		{name: "a slightly better mean", meanMs: 95, want: slower},
+		{name: "a worse mean", meanMs: 130, want: slower},
+		{name: "a noisy mean", meanMs: 74, mayBeChance: true, want: slower},
+		{name: "a mean without the lost requests", meanMs: 74, lessWork: "lost 3 calls", want: slower},
+	} {
+		mean := primaryFigure("E2E", "ms", 100, c.meanMs, "")
+		mean.Key, mean.Primary = "mean_e2e", false
+		if c.mayBeChance {
+			mean.Low, mean.High = 0.5, 1.1
+		}
+		r := repeatsOf(primaryFigure("E2E", "ms", 100, 106, compare.Slower), mean)
+		r.New.LessWork = c.lessWork
+
+		expect.Equal(t, c.name, changeAnswer(r, namesOf(r)).Headline, c.want)
+	}
+}

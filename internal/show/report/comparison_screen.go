@@ -75,10 +75,10 @@ func (c Comparisons) Tables(inFull bool) []page.Table {
 
 // describeSides says which runs the words "base" and "new" stand for. It is "" if their names add nothing.
 func describeSides(r *compare.Result) string {
-	if r.Base.LacksName || r.New.LacksName || (r.Base.Name == "base" && r.New.Name == "new") {
+	if r.Base.IsUnnamed() || r.New.IsUnnamed() || (r.Base.Label() == "base" && r.New.Label() == "new") {
 		return ""
 	}
-	return "base is " + r.Base.Name + ", new is " + r.New.Name
+	return "base is " + r.Base.Label() + ", new is " + r.New.Label()
 }
 
 // forScreen returns a shorter copy of a comparison. Of the figures with advice on more runs, only the one that changed

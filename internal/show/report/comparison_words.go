@@ -25,10 +25,10 @@ type sideNames struct {
 // namesOf names the sides of one of several comparisons.
 func namesOf(c *compare.Result) sideNames {
 	name := func(s *compare.Side) string {
-		if s.LacksName {
+		if s.IsUnnamed() {
 			return "the setup of " + s.Runs[0]
 		}
-		return s.Name
+		return s.Label()
 	}
 	return sideNames{base: name(&c.Base), new: name(&c.New), preposition: "in", load: c.Load}
 }
@@ -36,10 +36,10 @@ func namesOf(c *compare.Result) sideNames {
 // namesOfOnlyPair names the sides of a comparison that stands alone.
 func namesOfOnlyPair(c *compare.Result) sideNames {
 	names := namesOf(c)
-	if c.Base.LacksName {
+	if c.Base.IsUnnamed() {
 		names.base, names.preposition = "the base side", "on"
 	}
-	if c.New.LacksName {
+	if c.New.IsUnnamed() {
 		names.new, names.preposition = "the new side", "on"
 	}
 	return names

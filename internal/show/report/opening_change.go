@@ -70,7 +70,7 @@ func largestChanges(c *compare.Result) page.Table {
 	t := figureTable(&brief, false)
 	names := namesOf(c)
 	t.Title = human.Join(" at ", "What changed most from "+names.base+" to "+names.new, c.Load)
-	t.Head[1].Text, t.Head[2].Text = c.Base.Name, c.New.Name
+	t.Head[1].Text, t.Head[2].Text = c.Base.Label(), c.New.Label()
 
 	// The verdict goes before the interval, because a phone has no room for both.
 	if last := len(t.Head) - 1; hasIntervals(&brief) {

@@ -81,8 +81,8 @@ func primaryRanges(results []*compare.Result) (clauses []string) {
 	return clauses
 }
 
-// verdictsByLoad returns the answers at the loads where a figure decides, if two sides were compared load by load.
-// A range over all loads says nothing about those. Many such answers are only counted.
+// verdictsByLoad returns the answers at the loads where a figure decides, if three or more sides were compared load by
+// load. A range over all loads says nothing about those. Many such answers are only counted.
 func verdictsByLoad(results []*compare.Result) (sentences []string) {
 	decided := lists.Filter(results, func(c *compare.Result) bool {
 		better, worse := decidingFigures(c)

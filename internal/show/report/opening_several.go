@@ -176,6 +176,8 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 		answer = rep.answerOfTwo(rep.comparisons[0])
 	case hasGates:
 		answer = gateAnswer(rep.comparisons, namesOf)
+	case rep.comparesTwoSidesByLoad():
+		answer = answerByLoad(rep.comparisons)
 	default:
 		answer = page.Answer{Headline: rep.describeLatencyRanges(), Reasons: verdictsByLoad(rep.comparisons)}
 	}

@@ -141,7 +141,7 @@ func changesTable(results []*compare.Result) page.Table {
 	if i := slices.IndexFunc(results, lacksVerdict); i >= 0 {
 		subject := "any of them"
 		if slices.ContainsFunc(results, func(r *compare.Result) bool { return r.NoVerdict != results[i].NoVerdict }) {
-			subject = results[i].New.Name
+			subject = human.Join(" at ", results[i].New.Label(), results[i].Load)
 		}
 		t.Note = "There is no verdict on " + subject + ": " + withPeriod(results[i].NoVerdict) + " " + t.Note
 	}
@@ -162,8 +162,8 @@ func changesTable(results []*compare.Result) page.Table {
 	t.Head = append(t.Head, page.Cell{Text: "verdict", Style: page.Words})
 
 	for i, r := range results {
-		base := page.Cells(r.Base.Name + " (base)")
-		changed := page.Cells(r.New.Name)
+		base := page.Cells(r.Base.Label() + " (base)")
+		changed := page.Cells(r.New.Label())
 		for _, key := range keys {
 			k := slices.IndexFunc(r.Figures, func(f compare.Figure) bool { return f.Key == key })
 			if k < 0 {
@@ -198,7 +198,7 @@ func shortVerdict(r *compare.Result) page.Cell {
 	}
 	better := anyPrimary(compare.Verdict.Better)
 	worse := anyPrimary(compare.Verdict.Worse)
-	isContested := len(contestingTTFT(r, slices.Concat(decidingFigures(r)))) > 0
+	isContested := len(contestingFigures(r, slices.Concat(decidingFigures(r)))) > 0
 
 	switch {
 	case len(r.Regressions) > 0:
