@@ -127,9 +127,15 @@ var figureMeanings = []figureMeaning{
 	{verbs: "recommend", words: `a margin of #%`, paths: []string{"margin", "dropped_margin.margin"}},
 	{verbs: "recommend", words: `load needs # GPU`, paths: []string{"shortfall.needed_gpus"}},
 	{verbs: "recommend", words: `closest fleet \(# × `, paths: []string{"closest.gpus"}, isContext: true},
+	{verbs: "recommend", words: `closest fleet, which has # GPU`, paths: []string{"closest.gpus"}, isContext: true},
+	{verbs: "recommend", words: `closest fleet, .*only #%`, paths: []string{"closest.attainment"}},
 	{verbs: "recommend", words: `closest fleet.*attainment of #%`, paths: []string{"closest.lowest_attainment"}},
 	{verbs: "recommend", words: `closest fleet` + lastLatency + `#ms`, paths: latencyPaths("closest.")},
 	{verbs: "recommend", words: `one request at a time.*#`, derive: figuresInText(`findings.#(code=="target_out_of_reach").text`)},
+
+	{verbs: "fleet", words: `fleet of # instance`, isContext: true},
+	{verbs: "fleet", words: `in # of`, derive: numMissedWindows},
+	{verbs: "fleet", words: `of # windows?`, paths: []string{"windows.#"}, isContext: true},
 
 	{verbs: "compare", words: `Over # seeds`, paths: []string{"pairing.samples"}, isContext: true},
 	{verbs: "compare", words: `interval: [^)]*#`, isContext: true},
@@ -223,6 +229,10 @@ func figuresInText(path string) func(gjson.Result, []string) []float64 {
 	}
 }
 
+func numMissedWindows(sizes gjson.Result, _ []string) []float64 {
+	return numbersIn(sizes.Get("windows.#(missed==true)#|#"))
+}
+
 // comparedFigure returns the figure of a comparison that has a name on the screen.
 func comparedFigure(comparison gjson.Result, name string) gjson.Result {
 	key := strings.NewReplacer("slo ", "", "task time", "makespan", " ", "_").Replace(strings.ToLower(name))
@@ -296,7 +306,8 @@ func firstSentenceFaults(screen *drawnScreen) (faults []string) {
 		hasAnswer = hasAnswer || !meaning.isContext
 	}
 
-	if !hasAnswer && screen.owesAnswer() {
+	// reprise fleet may open with a verdict on all windows, which has no figure.
+	if !hasAnswer && screen.owesAnswer() && screen.verb != "fleet" {
 		faults = append(faults, "no measured figure, in: "+sentence)
 	}
 	return append(faults, verdictFaults(screen)...)

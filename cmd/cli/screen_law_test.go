@@ -21,6 +21,7 @@ import (
 
 // Apart from refusals and voids, a screen opens with a figure that the command's JSON confirms. Its sentences have no
 // broken template, and a sweep ranks its setups as results.csv does, and names one choice that no other trial beats.
+// Costs, prices, periods and causes are those in the files of the runs.
 // REPRISE_SCREEN_SEED=N draws other commands. REPRISE_QUESTION_PROGRAM names another build to ask. With -v, the test
 // lists the first sentences.
 func TestAScreenOpensWithItsAnswer(t *testing.T) {
@@ -34,7 +35,7 @@ func TestAScreenOpensWithItsAnswer(t *testing.T) {
 
 	dir := newAdviceFollower(t).dir
 	draws := append(slices.Repeat(screenDraws, numRounds), (*screenUser).drawReplay)
-	draws = append(draws, aimedSweepDraws()...)
+	draws = slices.Concat(draws, aimedSweepDraws(), quoteDraws)
 
 	var numRun, numAnswers, numWrong int
 	var openings []string
@@ -69,7 +70,7 @@ func checkScreen(t *testing.T, screen *drawnScreen) {
 
 	faults := slices.Concat(wordingFaults(screen.stdout+"\n"+screen.stderr), separatorsInFiles(t, screen.outDir))
 	if !screen.isRefused() {
-		faults = slices.Concat(faults, firstSentenceFaults(screen), sweepFaults(t, screen))
+		faults = slices.Concat(faults, firstSentenceFaults(screen), sweepFaults(t, screen), quoteFaults(t, screen))
 	}
 
 	for _, fault := range faults {
@@ -85,6 +86,7 @@ type drawnScreen struct {
 	command, verb  string
 	stdout, stderr string
 	document       gjson.Result // what --json prints
+	workDir        string       // in which the command ran
 	outDir         string       // "" unless the command stores a folder
 }
 
@@ -127,7 +129,7 @@ var storedDocuments = map[string]string{
 
 // ask runs a command for its screen and its JSON.
 func (u *screenUser) ask(command string) *drawnScreen {
-	screen := &drawnScreen{command: strings.Join(strings.Fields(command), " "), verb: strings.Fields(command)[0]}
+	screen := &drawnScreen{command: strings.Join(strings.Fields(command), " "), verb: strings.Fields(command)[0], workDir: u.dir}
 	file, isStored := storedDocuments[screen.verb]
 	if !isStored {
 		screen.stdout, screen.stderr = u.run(command)

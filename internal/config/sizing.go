@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/setting"
 	"github.com/reprise-sim/reprise/internal/base/text/example"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/simulate/cluster"
 	"github.com/reprise-sim/reprise/internal/simulate/fleet"
@@ -93,4 +94,11 @@ func (c *Config) CheckPoolSize(poolIndex, instances int) error {
 			cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks))
 	}
 	return nil
+}
+
+// HasDefaultSize reports whether the fleet is one instance only because nothing states its size.
+func (c *Config) HasDefaultSize() bool {
+	pools := c.pools()
+	isSingleServer := len(pools) == 1 && pools[0].numInstances == 1 && pools[0].Cluster.Scaling.Policy == fleet.None
+	return isSingleServer && c.Cluster.Buckets == nil && !pools[0].isSet(tunable.Instances)
 }

@@ -15,8 +15,12 @@ type Day struct {
 	Objectives ObjectiveResults `json:"objectives,omitempty"` // without the values of percentiles
 }
 
-// dayCounts counts the measured requests of a day, and those among them that meet the SLO.
-type dayCounts struct{ requests, good int64 }
+// periodCounts counts the measured requests of a period, and those among them that meet the SLO.
+type periodCounts struct{ requests, good int64 }
+
+func (c periodCounts) plus(o periodCounts) periodCounts {
+	return periodCounts{c.requests + o.requests, c.good + o.good}
+}
 
 // fillDays sets s.Days in a run with an SLO whose arrivals cover two days or more. The last day counts from 23 hours on,
 // since a log may be quiet at its ends. A day with too few requests for a quarter of an hour is left out.

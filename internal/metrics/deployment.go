@@ -76,6 +76,11 @@ type Deployment struct {
 	ContextThatFits int `json:"context_that_fits,omitempty"`
 }
 
+// GPUsPerInstance returns the number of GPUs in each of the pool's instances.
+func (d *Deployment) GPUsPerInstance() int {
+	return d.TensorParallel * d.DataParallel * d.PipelineParallel
+}
+
 // DescribeMemory gives the weights and the KV cache on one GPU, and how many requests of the run's mean length
 // the pool holds. It returns "" without a named GPU and model.
 func (d *Deployment) DescribeMemory() string {

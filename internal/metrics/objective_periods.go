@@ -105,31 +105,46 @@ func (p *objectivePeriods) addGapsToQuarters(firstMs float64) {
 // warnOfObjectivePeak adds a finding if the objectives hold in the whole run, but one is missed in a quarter of an hour
 // whose samples cost clearly more.
 func (t *Tally) warnOfObjectivePeak(s *Summary) {
-	p, firstMs := t.periods, t.quarters.firstArrivalMs
+	p, quarters := t.periods, &t.quarters
 	if p == nil || len(p.quartersByIndex) < 2 || s.Objectives.Missed() || s.Findings.Has("peak_missed") {
 		return
 	}
 
 	var worst *ObjectiveResult
-	var worstStartMs float64
+	var worstPeriod Quarter
 	maxRise := minQuarterDip - AttainmentTolerance
 	for _, index := range slices.Sorted(maps.Keys(p.quartersByIndex)) {
-		for _, r := range p.quartersByIndex[index].Results() {
+		period, costs := quarters.wholeQuarter(index), p.quartersByIndex[index]
+		if index == quarters.quarterIndex {
+			period, costs = quarters.last, p.costsOfLast(quarters)
+		}
+
+		for _, r := range costs.Results() {
 			overall := s.Objectives.Find(r)
 			if overall == nil || !r.Missed() || r.Samples < minQuarterRequests {
 				continue
 			}
 			if rise := r.MeanCost() - overall.MeanCost(); rise > maxRise {
 				worst, maxRise = &r, rise
-				worstStartMs = firstMs + float64(index*quarterMs)
+				worstPeriod = period
 			}
 		}
 	}
 
 	if worst != nil {
-		s.Findings.Add("peak_missed", "In the 15 minutes from %s, %v, against %s in the whole run%s.",
-			human.Clock(worstStartMs), worst, s.Objectives.Find(*worst).FormatValue(), windowAdvice.Tail())
+		s.Findings.Add("peak_missed", "In %s, %v, against %s in the whole run%s.",
+			quarters.describe(&worstPeriod), worst, s.Objectives.Find(*worst).FormatValue(), windowAdvice.Tail())
 	}
+}
+
+// costsOfLast returns the costs in the period of [quarterTracker.endLastQuarter].
+func (p *objectivePeriods) costsOfLast(quarters *quarterTracker) *ObjectiveTally {
+	costs := NewObjectiveTally(p.sla)
+	costs.Merge(p.quartersByIndex[quarters.quarterIndex])
+	if previous := p.quartersByIndex[quarters.quarterIndex-1]; previous != nil && quarters.lastIsJoined {
+		costs.Merge(previous)
+	}
+	return &costs
 }
 
 // blameStartForObjectives adds a finding if the missed objectives would hold without the common start.

@@ -10,14 +10,16 @@ import (
 // The measured requests are counted in quarters of an hour from the first arrival. On the public traces, shorter
 // periods would cause warnings about healthy fleets.
 const (
-	quarterMs          = 15 * 60_000
+	minuteMs           = 60_000
+	quarterMs          = 15 * minuteMs
 	minQuarterRequests = 100 // a quarter with fewer does not count
 	minQuarterDip      = 0.1 // a quarter must be this much worse than the whole run to get a finding
 )
 
 var windowAdvice = advice.On("", "to meet the SLO in every such period, give sweep or recommend --window 15m")
 
-// Quarter is a quarter of an hour of arrivals: `worst_quarter` in summary.json.
+// Quarter is a quarter of an hour of arrivals: `worst_quarter` in summary.json. The last one of a run may be shorter or
+// longer; see [quarterTracker.endLastQuarter].
 type Quarter struct {
 	StartMs    float64 `json:"start_ms"`
 	LengthMs   float64 `json:"length_ms"`
@@ -25,14 +27,36 @@ type Quarter struct {
 	Attainment float64 `json:"attainment"`
 }
 
+// Noun names the period by its length: "quarter of an hour", or for example "18 minutes".
+func (q *Quarter) Noun() string {
+	if q.LengthMs == quarterMs || q.LengthMs == 0 {
+		return "quarter of an hour"
+	}
+	return q.length()
+}
+
+func (q *Quarter) length() string {
+	if q.LengthMs < 2*minuteMs {
+		return human.Duration(q.LengthMs)
+	}
+	return human.Count(q.LengthMs/minuteMs) + " minutes"
+}
+
 // quarterTracker finds the worst quarter of an hour among requests that come in order of arrival.
 type quarterTracker struct {
-	firstArrivalMs float64
-	numQuarters    int     // quarters with a request
-	quarterIndex   float64 // of the current quarter
-	requests, good int64   // in the current quarter
-	worst          *Quarter
-	countsByDay    map[int]dayCounts // of the quarters that have ended
+	firstArrivalMs, lastArrivalMs float64
+	numQuarters                   int     // quarters with a request
+	quarterIndex                  float64 // of the current quarter
+	current                       periodCounts
+	previous                      periodCounts // of the quarter just before the current one
+	numRequests                   int64
+	worst                         *Quarter
+	countsByDay                   map[int]periodCounts // of the quarters that have ended
+
+	// These describe the last period, once the run has ended.
+	last           Quarter
+	lastIsJoined   bool // it includes the quarter before
+	lastIsShortEnd bool // it is less than a quarter of an hour
 }
 
 // add counts a measured request.
@@ -42,36 +66,77 @@ func (q *quarterTracker) add(arrivalMs float64, good bool) {
 		q.numQuarters = 1
 	}
 	if index := math.Floor((arrivalMs - q.firstArrivalMs) / quarterMs); index > q.quarterIndex {
-		q.endQuarter()
+		q.judge(q.wholeQuarter(q.quarterIndex), q.current)
+		q.addToDay()
+
+		q.previous = periodCounts{}
+		if index == q.quarterIndex+1 {
+			q.previous = q.current
+		}
+		q.current = periodCounts{}
 		q.quarterIndex = index
 		q.numQuarters++
 	}
 
-	q.requests++
+	q.lastArrivalMs = max(q.lastArrivalMs, arrivalMs)
+	q.numRequests++
+	q.current.requests++
 	if good {
-		q.good++
+		q.current.good++
 	}
 }
 
-func (q *quarterTracker) endQuarter() {
-	attainment := Ratio(float64(q.good), float64(q.requests))
-	if q.requests >= minQuarterRequests && (q.worst == nil || attainment < q.worst.Attainment) {
-		q.worst = &Quarter{
-			StartMs:    q.firstArrivalMs + float64(q.quarterIndex*quarterMs),
-			LengthMs:   quarterMs,
-			Requests:   q.requests,
-			Attainment: attainment,
-		}
-	}
+func (q *quarterTracker) wholeQuarter(index float64) Quarter {
+	return Quarter{StartMs: q.firstArrivalMs + float64(index*quarterMs), LengthMs: quarterMs}
+}
 
+// judge keeps a period if it is the worst so far.
+func (q *quarterTracker) judge(period Quarter, counts periodCounts) {
+	period.Requests, period.Attainment = counts.requests, Ratio(float64(counts.good), float64(counts.requests))
+	if period.Requests >= minQuarterRequests && (q.worst == nil || period.Attainment < q.worst.Attainment) {
+		q.worst = &period
+	}
+}
+
+func (q *quarterTracker) addToDay() {
 	if q.countsByDay == nil {
-		q.countsByDay = map[int]dayCounts{}
+		q.countsByDay = map[int]periodCounts{}
 	}
 	day := int(q.quarterIndex) / quartersPerDay
-	q.countsByDay[day] = dayCounts{q.countsByDay[day].requests + q.requests, q.countsByDay[day].good + q.good}
+	q.countsByDay[day] = q.countsByDay[day].plus(q.current)
+}
 
-	q.requests = 0
-	q.good = 0
+// endLastQuarter judges the last period of a run. A few minutes of steady traffic vary far more than a quarter of an hour
+// does, so an unfinished quarter joins the one before it. It stands alone, with its own length, if it is a peak of the
+// arrivals, or if it may show that a closed loop falls behind.
+func (q *quarterTracker) endLastQuarter(closedLoop bool) {
+	const minFinishedMs, peakFactor = 14 * minuteMs, 1.5
+	q.addToDay()
+
+	q.last = q.wholeQuarter(q.quarterIndex)
+	counts := q.current
+	if lengthMs := q.lastArrivalMs - q.last.StartMs; lengthMs < minFinishedMs && q.quarterIndex > 0 {
+		earlierPerMs := float64(q.numRequests-counts.requests) / (q.quarterIndex * quarterMs)
+		isPeak := float64(counts.requests) >= peakFactor*earlierPerMs*lengthMs && counts.requests >= minQuarterRequests
+		q.lastIsShortEnd = closedLoop || isPeak
+		q.lastIsJoined = !q.lastIsShortEnd
+		q.last.LengthMs = lengthMs
+	}
+
+	if q.lastIsJoined {
+		q.last.StartMs -= quarterMs
+		q.last.LengthMs += quarterMs
+		counts = counts.plus(q.previous)
+	}
+	q.judge(q.last, counts)
+}
+
+// describe names a period of the run after the word "in".
+func (q *quarterTracker) describe(period *Quarter) string {
+	if q.lastIsShortEnd && period.StartMs == q.last.StartMs {
+		return "the last " + human.Counted(q.current.requests, "request")
+	}
+	return "the " + period.length() + " from " + human.Clock(period.StartMs)
 }
 
 // addToSummary sets s.WorstQuarter in a run that has an SLO and several quarters, and adds a finding if the mean
@@ -79,29 +144,38 @@ func (q *quarterTracker) endQuarter() {
 // loop has no peaks, so if its last quarter is the worst, the fleet may be falling behind permanently.
 func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	const minMean, rounding = 0.8, 1e-12
-	q.endQuarter()
+	q.endLastQuarter(closedLoop)
 	if s.Goodput == nil || q.numQuarters < 2 || q.worst == nil {
 		return
 	}
 
 	s.WorstQuarter = q.worst
 	mean := s.Measured.Attainment()
+	if isHidden := mean >= minMean && mean-q.worst.Attainment >= minQuarterDip-rounding; !isHidden {
+		return
+	}
 
-	// The margin of half a quarter keeps rounding errors out of the comparison.
-	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.quarterIndex-0.5)*quarterMs)
-	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minQuarterDip-rounding; {
-	case hidden && closedLoop && isLast:
+	// A stricter SLO cannot help a run that misses this one.
+	var remedy advice.Advice
+	if mean >= s.Goodput.SLA.Share()-AttainmentTolerance {
+		remedy = windowAdvice
+	}
+
+	requests, attainment := human.Count(float64(q.worst.Requests)), human.Attainment(q.worst.Attainment)
+	switch isLast := q.worst.StartMs == q.last.StartMs; {
+	case isLast && closedLoop:
 		s.Findings.Add("peak_missed",
 			"The last %s requests have an SLO attainment of only %s, against %s in the whole run, so this load may not be sustainable%s.",
-			human.Count(float64(q.worst.Requests)), human.Attainment(q.worst.Attainment), human.Attainment(mean),
+			requests, attainment, human.Attainment(mean),
 			advice.On("metrics.window_s",
 				"measure for hours, as with --set metrics.window_s=10800, or take a lower load").Tail())
-	case hidden:
+	case isLast && q.lastIsShortEnd:
 		s.Findings.Add("peak_missed",
-			"In the 15 minutes from %s, only %s of the %s requests meet the SLO, against %s in the whole run%s.",
-			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment),
-			human.Count(float64(q.worst.Requests)), human.Attainment(mean),
-			windowAdvice.Tail())
+			"The last %s requests, which arrive in a peak, have an SLO attainment of only %s, against %s in the whole run%s.",
+			requests, attainment, human.Attainment(mean), remedy.Tail())
+	default:
+		s.Findings.Add("peak_missed", "In %s, only %s of the %s requests meet the SLO, against %s in the whole run%s.",
+			q.describe(q.worst), attainment, requests, human.Attainment(mean), remedy.Tail())
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
@@ -67,6 +69,44 @@ func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 		if strings.Contains(fmt.Sprint(closed.Findings), "may not be sustainable") != fallsAtEnd {
 			t.Errorf("%s, in a closed loop: %v", name, closed.Findings)
 		}
+	}
+}
+
+func TestAnUnfinishedQuarterJoinsTheOneBeforeUnlessItIsAPeak(t *testing.T) {
+	const tailMs = 3 * minuteMs
+	for _, c := range []struct {
+		name               string
+		numLast, numMissed int // in the three minutes after two hours of one request a second
+		closedLoop         bool
+		want               string
+	}{
+		{name: "a short dip", numLast: 180, numMissed: 70},
+		{name: "a deep dip", numLast: 180, numMissed: 180, want: "In the 18 minutes from*only 83.3 % of the 1,080 requests*whole run."},
+		{name: "a peak", numLast: 400, numMissed: 70, want: "The last 400 requests, which arrive in a peak,*82.5 %*--window 15m"},
+		{name: "a closed loop", numLast: 180, numMissed: 70, closedLoop: true, want: "The last 180 requests*may not be sustainable"},
+	} {
+		var requests []requestSpec
+		add := func(atMs, ttftMs float64) {
+			requests = append(requests, requestSpec{arrival: atMs, tokens: []float64{atMs + ttftMs}})
+		}
+		for i := range 7200 {
+			add(float64(1000*i), 10)
+		}
+		for i := range c.numLast {
+			add(float64(8*quarterMs+i*tailMs/c.numLast), map[bool]float64{false: 10, true: 1000}[i < c.numMissed])
+		}
+
+		setup := Setup{SLA: slaWithBounds(100, 0, 0), ClosedLoop: c.closedLoop}
+		summary := mustTally(t, setup, Run{InTrace: int64(len(requests))}, requests...)
+
+		var text string
+		for _, f := range summary.Findings {
+			if f.Code == "peak_missed" {
+				text = f.Text
+			}
+		}
+		expect.Says(t, c.name, text, c.want)
+		expect.Equal(t, c.name+": advises a stricter SLO", strings.Contains(text, "--window"), strings.Contains(c.want, "--window"))
 	}
 }
 

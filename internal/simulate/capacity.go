@@ -33,6 +33,10 @@ const (
 	fillSeed = 43
 )
 
+// MaxRerunOutputTokens limits a run that repeats some traffic to check a result. The limits on calls alone would let two
+// answers of 100,000 tokens grow to 40 billion.
+const MaxRerunOutputTokens = 1e9
+
 // CapacityCheck says when a second run measures the fleet's maximum throughput.
 // A rate near that maximum counts as saturated.
 type CapacityCheck uint8
@@ -126,7 +130,11 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 	}
 
 	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
-	wantedCalls := max(minFillCalls, min(fillServiceTimes*inService, maxFillCalls))
+	meanOutputTokens := max(1, float64(summary.OutputTokens)) / max(1, float64(summary.Accounting.Completed))
+	wantedCalls := max(minFillCalls, min(fillServiceTimes*inService, maxFillCalls, MaxRerunOutputTokens/meanOutputTokens))
+	if wantedCalls < inService { // all of them arrive before a usual call ends, which fewer calls show as well
+		wantedCalls = minFillCalls
+	}
 
 	// A trace is repeated until it has enough calls, and the first third of the copies warms the fleet up.
 	if plan.Assumed == nil {

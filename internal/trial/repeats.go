@@ -45,8 +45,9 @@ func CopiesToBuildUp(load *metrics.Load, periodMs float64) float64 {
 }
 
 // LimitCopies rounds a number of copies up, and keeps it within the limits of a longer run.
-func LimitCopies(copies, callsPerCopy float64) int {
-	return max(MinCopies, int(min(math.Ceil(copies), maxCopies, MaxRepeatedCalls/callsPerCopy)))
+func LimitCopies(copies, callsPerCopy, outputTokensPerCopy float64) int {
+	affordable := min(maxCopies, MaxRepeatedCalls/callsPerCopy, simulate.MaxRerunOutputTokens/max(1, outputTokensPerCopy))
+	return max(MinCopies, int(min(math.Ceil(copies), affordable)))
 }
 
 // StagesUpTo returns the numbers of copies on which a fleet is tried in turn: 3, 9 and all. Most misses show on a few
@@ -78,7 +79,7 @@ func (r *Runner) RepeatShortLog(
 	spec := Spec{Plan: &longer, Trace: log, Target: target, CapacityCheck: simulate.IfBusy, NoGaps: true}
 	spec.Refusal = func(err error) *study.Trial { return &study.Trial{Status: study.Refused, Reason: err.Error()} }
 
-	numCopies := LimitCopies(CopiesToBuildUp(load, LoggedPeriodMs(load)), float64(load.Tasks))
+	numCopies := LimitCopies(CopiesToBuildUp(load, LoggedPeriodMs(load)), float64(load.Tasks), float64(log.Report().OutputTokens))
 	for _, copies := range StagesUpTo(numCopies) {
 		spec.Variation.Copies = copies
 		t, err := r.simulate(ctx, &spec)

@@ -56,3 +56,8 @@ func TestAnEarlyStageHasAtMostHalfOfTheCopies(t *testing.T) {
 		expect.Equal(t, "stages", StagesUpTo(numCopies), want)
 	}
 }
+
+func TestLongAnswersAreRepeatedLessOften(t *testing.T) {
+	expect.Equal(t, "200 short answers", LimitCopies(5000, 200, 200*1000), 1000)
+	expect.Equal(t, "200 answers of 100,000 tokens", LimitCopies(5000, 200, 200*100_000), 50)
+}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/slo"
@@ -25,9 +26,12 @@ type comparison struct {
 	Pool   fleet.PoolInfo
 	Attain float64 // fraction of each window's requests that must meet the SLA
 	Trials []Trial // by ascending size
+	// HasDefaultSize is set if nothing states the pool's size, so that the configured run is not the user's fleet.
+	HasDefaultSize bool
 
 	Actual     Attainment // attainment of the run as configured
 	Sizes      fleet.Sizes
+	GPUHours   float64 // of the pool, in that run's bill
 	EndMs      float64
 	Configured *metrics.Summary // summary of the same run; may be nil
 }
@@ -46,7 +50,7 @@ type Ideal struct {
 	Within  *float64 `json:"within_sla"`
 	// NeededGPUHours assumes the largest size in windows where no size met the SLO.
 	NeededGPUHours float64  `json:"needed_gpu_hours"`
-	HadGPUHours    float64  `json:"had_gpu_hours"`              // with starting and draining instances
+	HadGPUHours    float64  `json:"had_gpu_hours"`              // the pool's whole bill in the configured run
 	USDPerGPUHour  *float64 `json:"usd_per_gpu_hour,omitempty"` // nil without a price
 	Below          int      `json:"windows_below"`              // windows in which the fleet was smaller than needed
 	Unmet          int      `json:"windows_unmet"`              // windows in which no size met the SLO
@@ -56,6 +60,7 @@ type Ideal struct {
 	// Objectives has the results of the run as configured, each in its worst window.
 	Objectives     metrics.ObjectiveResults `json:"objectives,omitempty"`
 	onlyObjectives bool                     // the attainments count nothing but failures
+	hasDefaultSize bool
 
 	// Classes is set if requests have classes. Each Within is then the attainment of the worst class.
 	Classes []ClassShare `json:"per_class,omitempty"`
@@ -99,6 +104,8 @@ func (c *comparison) Ideal() *Ideal {
 	ideal := &Ideal{
 		USDPerGPUHour: c.Pool.USDPerGPUHour, WindowMs: c.Actual.WindowMs, Attain: c.Attain,
 		Largest: c.Trials[len(c.Trials)-1].Instances, Windows: []Window{},
+		HadGPUHours:    c.GPUHours,
+		hasDefaultSize: c.HasDefaultSize,
 		onlyObjectives: c.Actual.SLA.OnlyObjectives(),
 		Note:           `"needed" is the fewest instances that met the SLO in that window without autoscaling. It is an estimate, because a small fleet may still have a backlog from earlier windows.`,
 	}
@@ -132,11 +139,7 @@ func (c *comparison) Ideal() *Ideal {
 			ideal.Below++
 		}
 
-		// The needed fleet is paid only until its own trial ended. The configured run may have taken longer, to work
-		// off a backlog.
-		neededMs := min(ideal.WindowMs, max(cmp.Or(trial.EndMs, c.EndMs)-startMs, 1))
-		ideal.NeededGPUHours += c.Pool.GPUHours(float64(size) * neededMs)
-		ideal.HadGPUHours += c.Pool.GPUHours(c.Sizes.InstanceMs(metrics.PoolSize.Paid, startMs, endMs))
+		ideal.NeededGPUHours += c.Pool.GPUHours(float64(size) * c.paidMs(i, trial))
 
 		ideal.Windows = append(ideal.Windows, window)
 		for class, counts := range windowCounts {
@@ -150,8 +153,8 @@ func (c *comparison) Ideal() *Ideal {
 	ideal.Classes = totals.classShares()
 	if ideal.Unmet > 0 {
 		ideal.Findings.Add("no_size",
-			"No size met the SLO in %s, for which the total assumes %s: try larger sizes with --instances, or another layout.",
-			human.Counted(ideal.Unmet, "window"), human.Counted(ideal.Largest, "instance"))
+			"No size met the SLO in %s, for which the total assumes %s%s.",
+			human.Counted(ideal.Unmet, "window"), human.Counted(ideal.Largest, "instance"), advice.SeeExplain.Tail())
 	}
 
 	if run := c.Configured; run != nil {
@@ -163,6 +166,20 @@ func (c *comparison) Ideal() *Ideal {
 		ideal.NotRead = run.NotRead
 	}
 	return ideal
+}
+
+// paidMs returns the time for which a window's needed fleet is paid. As in the bill of a run, the first window includes
+// the warm-up, and the last one the time until the fleet's own trial has drained.
+func (c *comparison) paidMs(window int, trial *Trial) float64 {
+	startMs := c.Actual.StartMs + float64(float64(window)*c.Actual.WindowMs)
+	endMs := cmp.Or(trial.EndMs, c.EndMs)
+	if window < len(c.Actual.windows)-1 {
+		endMs = min(endMs, startMs+c.Actual.WindowMs)
+	}
+	if window == 0 {
+		startMs = 0
+	}
+	return max(endMs-startMs, 1)
 }
 
 // missesSLO reports whether a window of a run misses the SLO, because its worst class is below c.Attain, an objective

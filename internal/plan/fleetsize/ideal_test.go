@@ -44,7 +44,7 @@ func TestTheBacklogOfTheConfiguredFleetDoesNotLengthenTheIdealOne(t *testing.T) 
 	}
 }
 
-func TestAWarmUpBeforeTheFirstWindowIsNeitherJudgedNorPaid(t *testing.T) {
+func TestAWarmUpIsNotJudgedAndBothFleetsPayForIt(t *testing.T) {
 	const warmUpMs = hourMs / 4
 	run := Attainment{SLA: &metrics.SLA{TTFTMs: new(100.0)}, WindowMs: hourMs, StartMs: warmUpMs}
 	run.Row(&metrics.Row{Status: metrics.Rejected, ArrivalMs: warmUpMs - 1})
@@ -59,12 +59,33 @@ func TestAWarmUpBeforeTheFirstWindowIsNeitherJudgedNorPaid(t *testing.T) {
 		Actual: run,
 		Sizes:  fleet.Sizes{{Ready: 9}, {TimeMs: warmUpMs, Ready: 2}},
 		EndMs:  warmUpMs + hourMs,
+
+		GPUHours: 4.25,
 	}
 
 	ideal := runs.Ideal()
 
 	expect.Equal(t, "windows", len(ideal.Windows), 1)
 	expect.Equal(t, "attainment", *ideal.Within, 1)
-	expect.Equal(t, "needed GPU-hours", ideal.NeededGPUHours, 1)
-	expect.Equal(t, "GPU-hours", ideal.HadGPUHours, 2)
+	expect.Equal(t, "needed GPU-hours", ideal.NeededGPUHours, 1.25)
+	expect.Equal(t, "GPU-hours", ideal.HadGPUHours, 4.25)
+}
+
+func TestAFleetOfTheNeededSizeUsesWhatTheTrafficNeeds(t *testing.T) {
+	// The last request ends half an hour after the second window.
+	const endMs = 2.5 * hourMs
+	met := Attainment{WindowMs: hourMs, windows: []countsByClass{{"": {requests: 10, good: 10}}, {"": {requests: 10, good: 10}}}}
+	runs := comparison{
+		Pool:           fleet.PoolInfo{GPUs: 1},
+		Attain:         0.99,
+		Trials:         []Trial{{1, met, endMs}},
+		HasDefaultSize: true,
+		Actual:         met,
+		Sizes:          fleet.Sizes{{Ready: 1}},
+		GPUHours:       2.5,
+		EndMs:          endMs,
+	}
+
+	expect.Equal(t, "headline", runs.Ideal().headline(),
+		"The default fleet of 1 instance met the SLO in every window. It used 2.50 GPU-hours, which is what the traffic needed.")
 }

@@ -45,8 +45,15 @@ func (ideal *Ideal) legend() string {
 	if ideal.Objectives != nil {
 		shown = "worst result"
 	}
-	return ` "had" is your fleet's average of ready instances. Equal windows share a row with their ` + shown +
-		`, and the last window counts only until the run ends. To compare other sizes or autoscaler settings, use "reprise sweep".`
+	return ` "had" is ` + ideal.fleetName() + `'s average of ready instances. Equal windows share a row with their ` + shown +
+		`, and the GPU-hours count until the run ends. To compare other sizes or autoscaler settings, use "reprise sweep".`
+}
+
+func (ideal *Ideal) fleetName() string {
+	if ideal.hasDefaultSize {
+		return "the default fleet"
+	}
+	return "your fleet"
 }
 
 // showsAttainment is false if the SLO has only objectives, and no request failed.
@@ -64,7 +71,11 @@ func (ideal *Ideal) render(width int) string {
 
 	paragraph(ideal.Findings.Opening(width))
 	head := human.Wrap(ideal.headline(), width)
-	head = append(head, human.HangingIndent("your fleet  ", ideal.System, width)...)
+	label := "your fleet  "
+	if ideal.hasDefaultSize {
+		label = "default     "
+	}
+	head = append(head, human.HangingIndent(label, ideal.System, width)...)
 	if ideal.Load != nil {
 		head = append(head, human.HangingIndent("load        ", ideal.Load.String(), width)...)
 	}
@@ -210,10 +221,14 @@ func (ideal *Ideal) headline() string {
 		usage += "which is what the traffic needed."
 	}
 
-	verdict := "Your fleet met the SLO in every window."
+	name := human.Capitalize(ideal.fleetName())
+	if ideal.hasDefaultSize {
+		name += " of 1 instance"
+	}
+	verdict := name + " met the SLO in every window."
 	if numMissed > 0 {
-		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.",
-			human.Count(float64(numMissed)), human.Counted(len(ideal.Windows), "window"))
+		verdict = fmt.Sprintf("%s missed the SLO in %s of %s.",
+			name, human.Count(float64(numMissed)), human.Counted(len(ideal.Windows), "window"))
 	}
 	return human.Join(" ", reason, verdict, usage)
 }

@@ -107,6 +107,7 @@ func (s *Study) choosePool(sizing Sizing) (err error) {
 
 	pool := pools[s.poolIndex]
 	s.results.Pool = pool
+	s.results.HasDefaultSize = s.config.HasDefaultSize()
 	if pool.Job == fleet.Aggregated && sizing.Pool != "" && sizing.Pool != pool.Bucket {
 		s.noEffectFindings.Join(metrics.NoEffect("--pool", "the fleet is not disaggregated"))
 	}
@@ -190,7 +191,9 @@ func (s *Study) conclude(r *simulate.Result) (*Ideal, error) {
 		return nil, tooManyWindows(s.results.Actual.WindowMs)
 	}
 
-	s.results.Sizes, s.results.EndMs = r.Summary.Scaling.Pools[s.poolIndex].Sizes, r.ClockMs
+	bill := r.Summary.Scaling.Pools[s.poolIndex]
+	s.results.Sizes, s.results.GPUHours = bill.Sizes, bill.GPUHours
+	s.results.EndMs = r.ClockMs
 	r.Summary.Findings.Join(s.noEffectFindings...)
 	s.results.Configured = r.Summary
 	ideal := s.results.Ideal()

@@ -99,7 +99,7 @@ func RepetitionOf(plan *simulate.Plan, t *study.Trial) (Repetition, bool) {
 
 	calls := max(1, t.Figure(summarykey.NumRequests))
 	copies = max(copies, callsForQueue(plan, t)/calls)
-	r.Copies = trial.LimitCopies(copies, calls)
+	r.Copies = trial.LimitCopies(copies, calls, optional.IfNaN(t.Figure(summarykey.TotalOutputTokens), 0))
 	return r, true
 }
 

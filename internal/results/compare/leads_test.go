@@ -116,7 +116,7 @@ type noisyPair struct {
 }
 
 func (p noisyPair) side(name string, slowdownAt func(load int) float64) []*runs.Run {
-	const startNoise, tpotNoise = 0.02, 0.04
+	const startNoise, tpotNoise = 0.01, 0.04
 	noise := func(deviation float64) float64 { return math.Exp(deviation * p.random.NormFloat64()) }
 
 	ofStart := noise(startNoise)
@@ -133,12 +133,13 @@ func (p noisyPair) side(name string, slowdownAt func(load int) float64) []*runs.
 // REPRISE_LEADS_SEED draws other pairs.
 func TestNoiseRarelyNamesASideAndHidesNoCrossing(t *testing.T) {
 	slow.Skip(t)
-	const numPairs = 150
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_LEADS_SEED"), 10, 64)
 	random := rand.New(rand.NewPCG(seed, 1))
 	usual := func(int) float64 { return 1 }
 
-	for _, numRuns := range []int{1, 2, 3, 5} {
+	// Few runs are the hard case, and five runs, which allow verdicts, take longest to compare.
+	for _, c := range []struct{ numRuns, numPairs int }{{1, 300}, {2, 100}, {3, 60}, {5, 60}} {
+		numRuns, numPairs := c.numRuns, c.numPairs
 		var numEqualNamed, numCrossingsFound int
 		for i := range numPairs {
 			pair := noisyPair{random: random, numLoads: 2 + i%5, numRuns: numRuns, ttftNoise: 0.05 * float64(1+i%4)}

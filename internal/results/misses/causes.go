@@ -3,6 +3,7 @@ package misses
 import (
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -128,7 +129,8 @@ type callDelay struct {
 
 type causeTester struct {
 	*Run
-	faultsMatter bool
+	faultsMatter     bool
+	readCacheSamples sync.Once
 	// These are set if a miss lacks its latencies on an idle instance, as in a live run, and replace its LoneTPOTMs.
 	minTPOTMs float64
 	soloTPOTs []float64 // sorted TPOTs of the calls that had their server to themselves
@@ -417,17 +419,7 @@ func (t *causeTester) checkHeldBack(d *callDelay) bool {
 		return false
 	}
 
-	// Infer the limit from the calls that ran at the admission. A MaxSeqs of 0 means that the limits are unknown.
-	p, running := d.rank.pool, d.rank.runningCalls.loadDuring(justBefore(admitMs), admitMs)
-	switch {
-	case p.MaxSeqs == 0:
-	case running.calls >= fullFraction*float64(p.MaxSeqs):
-		d.limit = limitMaxSeqs
-	case running.tokens >= fullFraction*float64(p.KVTokens):
-		d.limit = limitKVMemory
-	default:
-		d.limit = limitTokenBudget
-	}
+	d.limit = t.limitDuring(d.rank, admitMs-queuedMs, admitMs)
 	return true
 }
 

@@ -164,7 +164,7 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{queuedBehind(0, Limits{}), "[held_back] 0 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 5, KVTokens: 1}), "[held_back] 2 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 600}), "[held_back] 3 aggregated"},
-		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 601}), "[held_back] 1 aggregated"},
+		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 601}), "[held_back] 0 aggregated"},
 		{func(r *Run) { r.addTimedCall(0, 0, 600, 600, 20) }, load},
 
 		{beside(6, 2), "[uneven] 0 aggregated"},

@@ -61,7 +61,7 @@ func (r *Reason) location() string {
 }
 
 var limitTexts = [numQueueLimits]string{
-	limitUnknown:     "a token budget, max_num_seqs or the KV cache's size",
+	limitUnknown:     "a limit that the run does not show",
 	limitTokenBudget: "the token budget of a forward pass",
 	limitMaxSeqs:     "max_num_seqs",
 	limitKVMemory:    "a full KV cache",

@@ -105,6 +105,7 @@ const (
 	GPUHoursPerMillionOutputTokens = "scaling.per_million_output_tokens.gpu_hours"
 	USDPerMillionOutputTokens      = "scaling.per_million_output_tokens.usd"
 	USDPerMillionTokens            = "scaling.per_million_tokens.usd"
+	ScalingPools                   = "scaling.pools"
 	ScalingStarted                 = "scaling.started"
 	ScalingStopped                 = "scaling.stopped"
 	ScalingUSD                     = "scaling.usd"

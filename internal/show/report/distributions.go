@@ -54,7 +54,7 @@ func (rep *Report) distributionPlots(minValues int) (plots []page.Plot) {
 
 		_, maxX := p.Extent(0)
 		p.X.To = max(1, maxX)
-		addTargets(&p, rep.targetLines(l, 0, p.X.To))
+		addTargets(&p, rep.targetLines(l, anyPercentile, 0, p.X.To))
 		plots = append(plots, p)
 	}
 	return plots

@@ -35,13 +35,27 @@ func (rep *Report) usdPerGPUHour(r *run) float64 {
 // meanGPUs averages a run's GPU count over time. If the run records none,
 // it returns the count from the options or from its prediction, or NaN.
 func (rep *Report) meanGPUs(r *run) float64 {
-	if n := r.Figure(summarykey.GPUHours) * 3.6e6 / r.Figure(summarykey.DurationMs); n > 0 {
+	if n := r.meanPaidGPUs(); n > 0 {
 		return math.Round(1e9*n) / 1e9 // a fixed count stays whole
 	}
 	if rep.options.GPUs == 0 && r.predicted != nil {
 		return cmp.Or(r.Setting("gpus").Num, rep.meanGPUs(r.predicted))
 	}
 	return cmp.Or(rep.options.GPUs, math.NaN())
+}
+
+// meanPaidGPUs returns the mean number of GPUs in a simulation's bill, or 0. The GPU-hours cannot give it, because they
+// may go on after the last completion, with which the run's duration ends.
+func (r *run) meanPaidGPUs() (gpus float64) {
+	bills := r.Summary.Get(summarykey.ScalingPools).Array()
+	for i, pool := range r.Deployments() {
+		instances := float64(pool.Instances)
+		if i < len(bills) {
+			instances = bills[i].Get("mean_instances").Num
+		}
+		gpus += float64(instances * float64(pool.GPUsPerInstance()))
+	}
+	return gpus
 }
 
 func (rep *Report) tokenPoint(r *run) [2]float64 {

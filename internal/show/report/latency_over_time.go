@@ -35,7 +35,7 @@ func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 			return page.Series{Line: line, Band: band}
 		})
 
-		addTargets(&p, rep.targetLines(l, x.From, x.To))
+		addTargets(&p, rep.targetLines(l, rep.tailPercentile(), x.From, x.To))
 		plots = append(plots, p)
 	}
 	return plots
@@ -51,8 +51,10 @@ func addTargets(p *page.Plot, lines []page.Series) {
 	p.Y.Log = low > 0 && high > 10*low
 }
 
-// targetLines returns a line for each bound that some run or class has on a latency.
-func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []page.Series) {
+const anyPercentile = ""
+
+// targetLines returns a line for each bound that some run or class has on a percentile of a latency.
+func (rep *Report) targetLines(l *compare.Latency, percentile string, from, to float64) (lines []page.Series) {
 	add := func(ms *float64, suffix string) {
 		if ms != nil && !slices.ContainsFunc(lines, func(s page.Series) bool { return s.Line[0][1] == *ms }) {
 			line := page.TargetLine(from, to, *ms)
@@ -63,14 +65,19 @@ func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []pa
 
 	for _, r := range rep.runs {
 		sla := r.Targets()
-		add(boundOn(l, sla), "")
+		hasPlainLimits := percentile == anyPercentile || r.judgesLimitsAt(percentile)
+		if hasPlainLimits {
+			add(boundOn(l, sla), "")
+		}
 		for _, o := range r.Objectives() {
-			if o.Metric == l.Key {
+			if o.Metric == l.Key && (percentile == anyPercentile || o.Statistic == percentile) {
 				add(&o.LimitMs, " for "+o.Label())
 			}
 		}
 		for _, class := range sla.OwnTargets() {
-			add(boundOn(l, new(sla.For(class.Name))), " for "+class.Name)
+			if hasPlainLimits {
+				add(boundOn(l, new(sla.For(class.Name))), " for "+class.Name)
+			}
 		}
 	}
 	return lines

@@ -73,7 +73,8 @@ func describeLeader(names sideNames, won, lost []compare.LoadLead, numLoads int)
 	case unproven == nil:
 		return headline
 	case better == nil && worse == nil:
-		return headline + doubtOfLead(names, unproven[0])
+		byRuns := func(a, b compare.LoadLead) int { return len(a.New.Runs) - len(b.New.Runs) }
+		return headline + doubtOfLead(names, slices.MinFunc(unproven, byRuns))
 	default:
 		return headline + "; there is no verdict at " + listLoads(unproven)
 	}

@@ -341,7 +341,8 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 			continue
 		}
 		bound := boundOn(l, group[0].Targets())
-		if group[0].Targets().OwnTargets() != nil { // the percentile mixes requests with other bounds
+		mixesBounds := group[0].Targets().OwnTargets() != nil
+		if mixesBounds || !group[0].judgesLimitsAt(percentile) {
 			bound = nil
 		}
 		tiles = append(tiles, page.LatencyTile(
@@ -389,6 +390,12 @@ func (r *run) sloPercentile() string {
 	return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile()
 }
 
+// judgesLimitsAt reports whether the run's plain limits apply to a percentile.
+func (r *run) judgesLimitsAt(percentile string) bool {
+	target := study.Target{SLA: r.Targets(), Attain: r.target.Attain}
+	return target.JudgesPercentile() && target.Percentile() == percentile
+}
+
 // sloPercentile returns the [run.sloPercentile] that all runs share. It returns "" if they share none, or unless
 // [Report.judgesAttainment] is true.
 func (rep *Report) sloPercentile() string {
@@ -416,11 +423,18 @@ func (rep *Report) tailQuantile() float64 {
 // meanCosts returns the mean US$ of an hour and of a million output tokens. Each may be NaN.
 func (rep *Report) meanCosts(group []*run) (perHour, perMillion float64) {
 	perHour = meanOf(group, func(r *run) float64 { return rep.usdPerGPUHour(r) * rep.meanGPUs(r) })
-	if stored := meanMetric(group, summarykey.USDPerMillionOutputTokens); rep.options.USDPerGPUHour == 0 && stored > 0 {
+	if stored := meanMetric(group, summarykey.USDPerMillionOutputTokens); stored > 0 {
 		return perHour, stored
 	}
-	return perHour, perHour * meanMetric(group, summarykey.DurationMs) / 3.6e6 /
-		(meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
+	return perHour, meanOf(group, rep.usdOfRun) / (meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
+}
+
+// usdOfRun returns the cost that a run states. A replay states none, so it costs its GPUs for its duration.
+func (rep *Report) usdOfRun(r *run) float64 {
+	if usd := r.Figure(summarykey.ScalingUSD); usd > 0 {
+		return usd
+	}
+	return rep.usdPerGPUHour(r) * rep.meanGPUs(r) * r.Figure(summarykey.DurationMs) / 3.6e6
 }
 
 func meanOf(group []*run, metric func(*run) float64) (sum float64) {
@@ -437,7 +451,7 @@ func meanMetric(group []*run, path string) float64 {
 
 // keyLatencies lists TTFT, TPOT and, if some run has a bound on it, E2E.
 func (rep *Report) keyLatencies() []*compare.Latency {
-	if rep.targetLines(compare.E2E, 0, 0) != nil {
+	if rep.targetLines(compare.E2E, anyPercentile, 0, 0) != nil {
 		return []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
 	}
 	return []*compare.Latency{compare.TTFT, compare.TPOT}

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
-	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
 // targetAnswer says which systems meet their SLO. The answer has no headline if no system has an SLO. picksOne is set
@@ -168,11 +167,10 @@ func (rep *Report) describeCheapest(systems []system) string {
 		return ""
 	}
 
-	const hourMs = 3.6e6
 	cost := func(s system) float64 {
 		return meanOf(s.runs, func(r *run) float64 {
 			if r.IsBatchJob() {
-				return rep.usdPerGPUHour(r) * rep.meanGPUs(r) * r.Figure(summarykey.DurationMs) / hourMs
+				return rep.usdOfRun(r)
 			}
 			return rep.usdPerGPUHour(r) * rep.meanGPUs(r)
 		})

@@ -399,3 +399,39 @@ func TestARunShowsItsRangeAndItsMemoryAlsoFromAnOlderFolder(t *testing.T) {
 	wantAll(t, reportOf(t, dir).opening().Answer.Range, "mean TPOT: expect ")
 	wantNone(t, htmlOf(t, dir), `id="memory"`)
 }
+
+func TestNoLimitStandsBesideAnotherPercentileThanItJudges(t *testing.T) {
+	hasLimit := func(rep *Report) (inTile, overTime bool) {
+		inTile = slices.ContainsFunc(rep.tiles(rep.runs[:1]), func(tile page.Tile) bool { return strings.HasPrefix(tile.Remark, "SLO ") })
+		overTime = slices.ContainsFunc(rep.latencyPlots(page.Axis{To: 60e3})[0].Series, func(s page.Series) bool { return s.Dashed })
+		return inTile, overTime
+	}
+	usual := onH100(t, "usual", "sla={ttft_ms: 2000}")
+
+	for name, c := range map[string]struct {
+		dirs             []string
+		inTile, overTime bool
+	}{
+		"99 %":   {dirs: []string{usual}, inTile: true, overTime: true},
+		"97 %":   {dirs: []string{onH100(t, "lax", "sla={ttft_ms: 2000, attain: 0.97}")}},
+		"99.9 %": {dirs: []string{onH100(t, "strict", "sla={ttft_ms: 2000, attain: 0.999}")}},
+		"a comparison, which plots the p90": {
+			dirs:   []string{usual, onH100(t, "four", "sla={ttft_ms: 2000}", "cluster.num_instances=4")},
+			inTile: true,
+		},
+	} {
+		inTile, overTime := hasLimit(reportOf(t, c.dirs...))
+
+		expect.Equal(t, name, []bool{inTile, overTime}, []bool{c.inTile, c.overTime})
+	}
+}
+
+func TestAFixedFleetsHourlyPriceIsThatOfItsGPUs(t *testing.T) {
+	// The two GPUs are paid for a minute, but the last request has ended after half of it.
+	summary := `{"duration_ms":30000,"gpu_hours":0.03333,"scaling":{"usd":0.09999,"pools":[{"mean_instances":1}]},` +
+		`"deployments":[{"instances":1,"tensor_parallel_size":2,"dp_size":1,"pipeline_parallel_size":1}]}`
+
+	perHour, _ := new(Report).meanCosts([]*run{{Run: &runs.Run{Summary: gjson.Parse(summary)}}})
+
+	expect.Near(t, "US$ an hour", perHour, 6)
+}

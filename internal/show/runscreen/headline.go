@@ -103,7 +103,7 @@ func headline(s *metrics.Summary) (sentence string, rows [][2]string) {
 	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") && q.Attainment < s.Measured.Attainment() {
 		rows = append(rows, [2]string{
 			"attainment",
-			human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs),
+			human.Attainment(q.Attainment) + " in the worst " + q.Noun() + ", from " + human.Clock(q.StartMs),
 		})
 	}
 

@@ -164,10 +164,14 @@ func (c *loadChart) plots() (plots []page.Plot) {
 
 	sla := *cmp.Or(c.target.SLA, &metrics.SLA{})
 	bounds := [...]*float64{sla.TTFTMs, sla.ITLMs, sla.E2EMs, &c.target.Attain}
+	if !c.target.JudgesPercentile() {
+		clear(bounds[:3])
+	}
+
 	for i, name := range [...]string{"TTFT", "TPOT", "E2E", "attainment"} {
 		metric := func(point loadPoint) float64 { return point.values[i] }
 		plot := c.plot(strings.ToLower(name), c.target.Percentile()+" "+name, metric, bounds[i])
-		if plot.Series != nil && (name != "E2E" || bounds[i] != nil) {
+		if plot.Series != nil && (name != "E2E" || sla.E2EMs != nil) {
 			plots = append(plots, plot)
 		}
 	}

@@ -3,6 +3,7 @@ package studypage
 import (
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
@@ -34,7 +35,8 @@ func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 	})
 
 	r.Comparisons = []study.Comparison{{GPU: "h100"}, {GPU: "h200"}}
-	expect.Equal(t, "among GPU types", fleetSensitivityRows(r)[0].text, "With this GPU type, you need 50 GPUs if b")
+	r.Best = &study.Fleet{Deployments: []metrics.Deployment{{GPU: "h200"}}}
+	expect.Equal(t, "among GPU types", fleetSensitivityRows(r)[0].text, "With h200, you need 50 GPUs if b")
 
 	r.MaxLoad = new(10.0)
 	r.Maximized = "arrival.users"

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/plan/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // MostAttaining runs candidates to their end, and returns the one with the highest attainment, or nil for an empty
@@ -16,13 +17,30 @@ func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Ou
 		return nil, err
 	}
 	return slices.MinFunc(outcomes, func(a, b *Outcome) int {
-		return cmp.Or(
-			cmp.Compare(space.OneIf(!a.Passed), space.OneIf(!b.Passed)),
-			cmp.Compare(b.Attained(), a.Attained()),
-			cmp.Compare(a.Cost(), b.Cost()),
-			space.InGridOrder(a.Candidate, b.Candidate),
-		)
+		return cmp.Or(s.compareNearness(a, b), cmp.Compare(a.Cost(), b.Cost()), space.InGridOrder(a.Candidate, b.Candidate))
 	}), nil
+}
+
+// compareNearness puts the higher attainment first. Among misses with the same attainment, such as 0, the fewer lost
+// requests and then the worst latency decide. A single pool is easier to describe, so several pools must then be 5 %
+// nearer: 1.45 times a limit does not beat a single pool's 1.5.
+func (s *Search) compareNearness(a, b *Outcome) int {
+	byAttainment := cmp.Or(
+		cmp.Compare(space.OneIf(!a.Passed), space.OneIf(!b.Passed)),
+		cmp.Compare(b.Attained(), a.Attained()),
+	)
+	if byAttainment != 0 || a.Passed || a.Status != study.OK || b.Status != study.OK {
+		return byAttainment
+	}
+
+	distance := func(o *Outcome) float64 {
+		const severalPoolsFactor = 1.05
+		if o.Kind == space.OnePool {
+			return o.Pressure(&s.scope.Lab.Target)
+		}
+		return severalPoolsFactor * o.Pressure(&s.scope.Lab.Target)
+	}
+	return cmp.Or(cmp.Compare(a.Misses.NotCompleted, b.Misses.NotCompleted), cmp.Compare(distance(a), distance(b)))
 }
 
 // closestFleet runs each of some shapes at its largest size, and returns the best outcome, or nil. It is called if no

@@ -53,31 +53,12 @@ func (t *idleTest) run(ctx context.Context) ([]*Outcome, error) {
 		return nil, nil
 	}
 
-	sortByNearness(t.misses, &scope.Lab.Target)
+	slices.SortStableFunc(t.misses, t.search.compareNearness)
 	losesRequests := t.misses[0].Misses.NotCompleted > 0 // then the latency is not the cause
 	if losesRequests {
 		return nil, nil
 	}
 	return t.misses, nil
-}
-
-// sortByNearness puts first the runs that lose the fewest requests, and among those the nearest to the target. A single
-// pool is easier to describe, so several pools must be 5 % nearer: 1.45 times a limit does not beat a single pool's 1.5.
-func sortByNearness(misses []*Outcome, target *study.Target) {
-	distance := func(o *Outcome) float64 {
-		const severalPoolsFactor = 1.05
-		if o.Kind == space.OnePool {
-			return o.Pressure(target)
-		}
-		return severalPoolsFactor * o.Pressure(target)
-	}
-
-	slices.SortStableFunc(misses, func(a, b *Outcome) int {
-		return cmp.Or(
-			cmp.Compare(a.Misses.NotCompleted, b.Misses.NotCompleted),
-			cmp.Compare(distance(a), distance(b)),
-		)
-	})
 }
 
 // hasIdleRuns reports whether an idle run shows the best that a shape can do. It does not if one instance would have to

@@ -25,12 +25,13 @@ func idleRemedies(metric string, idle *Outcome) string {
 	return advice.ForIdleServer(metric, speculates)
 }
 
-// explainByIdleRun adds a finding to an answer without a fleet, if even idle servers miss the target.
+// explainByIdleRun adds a finding to an answer without a fleet, if even idle servers miss the target. It is about the
+// layout of the closest fleet.
 func (sel *Selection) explainByIdleRun(ctx context.Context, answer *study.Recommendation) error {
 	if answer.Findings.Of(metrics.Void) != nil {
 		return nil
 	}
-	nearest, err := sel.nearestIdleMiss(ctx)
+	nearest, err := sel.idleMissOfClosest(ctx)
 	if err != nil || nearest == nil {
 		return err
 	}
@@ -49,23 +50,46 @@ func (sel *Selection) explainByIdleRun(ctx context.Context, answer *study.Recomm
 		miss += " in the first " + human.Counted(nearest.Calls, "request")
 	}
 
+	evidence := "Even with one " + unit + " at a time on the best layout that was tried, " + miss
+	shown := nearest
+	if !sel.isBound(nearest) {
+		shown = sel.closest
+		_, miss = describeMiss(shown, &sel.scope.Lab.Target)
+		evidence = "On the closest fleet, which has " + human.Counted(shown.NumGPUs(), "GPU") + ", " + miss
+	}
+
 	remedies := idleRemedies(metric, nearest)
 	isWidestAllowed := 2*nearest.NumGPUs() > sel.scope.MaxGPUs
 	if isWidestAllowed || sel.hasOnlyNarrowLayouts() {
 		remedies = "more GPUs for each instance, " + remedies
 	}
 
-	best := onLayout(nearest) + withSettings(sel.scope, nearest)
+	best := onLayout(shown) + withSettings(sel.scope, shown)
 	if best != "" {
 		best = " The best result is" + best + "."
 	}
 
 	// The answer's first line quotes the first sentence.
 	answer.Findings.Add("target_out_of_reach",
-		"Even with one %s at a time on the best layout that was tried, %s. Every layout that was searched misses the SLO when idle%s.%s Relax the limit, or try %s.",
-		unit, miss, consequence, best, remedies)
+		"%s. Every layout that was searched misses the SLO when idle%s.%s Relax the limit, or try %s.",
+		evidence, consequence, best, remedies)
 	answer.DecodesTooSlowly = metric == "tpot" || metric == "itl"
 	return nil
+}
+
+// isBound reports whether an idle run has the layout of the closest fleet, and no trial has beaten it. Many instances
+// can cache more prefixes than one does, and a trial has other requests.
+func (sel *Selection) isBound(idle *Outcome) bool {
+	const rounding = 0.005 // of three printed digits
+	target := &sel.scope.Lab.Target
+	beatsIdle := func(o *Outcome) bool {
+		isComplete := o.Status == study.OK && o.Misses.NotCompleted == 0 && !o.onExcerpt
+		return isComplete && o.Pressure(target) < (1-rounding)*idle.Pressure(target)
+	}
+
+	trials := append(sel.baseSearch.outcomes.inGridOrder(), sel.closest)
+	attainsMore := sel.closest.Attained() > idle.Attained()+rounding
+	return onLayout(idle) == onLayout(sel.closest) && !attainsMore && !slices.ContainsFunc(trials, beatsIdle)
 }
 
 // hasOnlyNarrowLayouts reports whether the user has kept all instances smaller than the default search would try.
@@ -76,14 +100,19 @@ func (sel *Selection) hasOnlyNarrowLayouts() bool {
 	return isUsersChoice && !slices.ContainsFunc(sel.space.Shapes(), isWide)
 }
 
-// nearestIdleMiss returns the best idle run at the speed of the search, or nil unless all shapes miss the target.
-func (sel *Selection) nearestIdleMiss(ctx context.Context) (nearest *Outcome, err error) {
+// idleMissOfClosest returns the best idle run of the closest fleet's layout, or of any layout if that had none. It has
+// the speed of the search. The result is nil unless all shapes miss the target.
+func (sel *Selection) idleMissOfClosest(ctx context.Context) (idle *Outcome, err error) {
 	builder := sel.scope.Lab
 	slowdown := sel.baseSearch.traffic.Slowdown
+	ofClosest := func(misses []*Outcome) *Outcome {
+		return misses[max(0, slices.IndexFunc(misses, func(o *Outcome) bool { return onLayout(o) == onLayout(sel.closest) }))]
+	}
+
 	if sel.explorer.idleMisses != nil { // those ran on faster servers
-		nearest = new(*sel.explorer.idleMisses[0])
-		nearest.Trial, err = builder.RunIdle(ctx, nearest.Base, slowdown)
-		return nearest, err
+		idle = new(*ofClosest(sel.explorer.idleMisses))
+		idle.Trial, err = builder.RunIdle(ctx, idle.Base, slowdown)
+		return idle, err
 	}
 
 	missesTarget := func(o *Outcome) bool {
@@ -95,7 +124,7 @@ func (sel *Selection) nearestIdleMiss(ctx context.Context) (nearest *Outcome, er
 	if misses == nil {
 		return nil, err
 	}
-	return misses[0], nil
+	return ofClosest(misses), nil
 }
 
 // describeMiss returns the metric by which a run misses its target most, and a clause such as "p95 E2E is 5.7 s (limit
