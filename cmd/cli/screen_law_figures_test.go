@@ -130,7 +130,7 @@ var figureMeanings = []figureMeaning{
 	{verbs: "recommend", words: `closest fleet, which has # GPU`, paths: []string{"closest.gpus"}, isContext: true},
 	{verbs: "recommend", words: `closest fleet, .*only #%`, paths: []string{"closest.attainment"}},
 	{verbs: "recommend", words: `closest fleet.*attainment of #%`, paths: []string{"closest.lowest_attainment"}},
-	{verbs: "recommend", words: `closest fleet` + lastLatency + `#ms`, paths: latencyPaths("closest.")},
+	{verbs: "recommend", words: `closest fleet` + lastLatency + `#ms`, paths: append(latencyPaths("closest."), "closest.latency.${2}_ms")},
 	{verbs: "recommend", words: `one request at a time.*#`, derive: figuresInText(`findings.#(code=="target_out_of_reach").text`)},
 
 	{verbs: "fleet", words: `fleet of # instance`, isContext: true},

@@ -153,7 +153,7 @@ func (u *screenUser) drawFleetSizing() string {
 }
 
 func (u *screenUser) drawComparisonOfPrices() string {
-	loads := []string{"--concurrency 16 --duration 1m", "--users 40 --duration 2m", "--rate 1 --duration 1m"}
+	loads := []string{"--concurrency 16 --duration 1m", "--concurrency 48 --duration 3m", "--rate 1 --duration 1m"}
 	run := "simulate --gpu h100 --price 3.5 --input 2000 --output 1000 " + u.drawEach(screenModels, loads)
 	u.prepare(run, "before0")
 	u.prepare(run+" "+u.oneOf("--tp 2", "--instances 2", "--pp 2", "--prefill-instances 1 --decode-instances 1"), "after0")
@@ -168,7 +168,7 @@ func (u *screenUser) drawRunOfSeveralQuarters() string {
 
 // drawUnreachableTarget draws limits of which the narrow layout misses both when idle, and the wide one only the first.
 func (u *screenUser) drawUnreachableTarget() string {
-	traffic := u.oneOf("--input 3000 --output 30 --rate 1 --duration 5m", "gateway.csv --limit 300")
+	traffic := u.oneOf("--input 3000 --output 30 --rate 2", "gateway.csv --limit 300")
 	return "recommend --jobs 1 --vary tp=1,2 --max-gpus 8 --model llama-3.1-8b --gpu l40s --slo ttft<=400ms,tpot<=18ms " + traffic
 }
 
