@@ -18,7 +18,11 @@ import (
 // warmUpPath matches a file whose name has the word, or that lies in a folder whose name begins with it.
 var warmUpPath = lazyregexp.New(`(?i)warm[-_]?up[^/]*$|(^|/)warm[-_]?up`)
 
-const warmUpReason = "a warm-up is no run. To read such a file, give its own name"
+// Why a folder's file is skipped.
+const (
+	warmUpReason    = "a warm-up is no run. To read such a file, give its own name"
+	otherFileReason = "it finds no requests with measured times there. To see why, give such a file by its own name"
+)
 
 // withoutWarmUps sets the warm-ups among a folder's files apart, unless all are.
 func withoutWarmUps(dir string, files []string) (runs, warmUps []string) {
@@ -98,7 +102,7 @@ func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error
 	}
 
 	noteSkipped(sources, dir, warmUps, warmUpReason)
-	noteSkipped(sources, dir, others, "only files with a row for each request and its measured times are loads")
+	noteSkipped(sources, dir, others, otherFileReason)
 	if len(files) > 1 && slices.ContainsFunc(files, func(f clientFile) bool { return f.log.Report().LoadTest == nil }) {
 		for _, s := range sources {
 			s.addRemark(
@@ -112,7 +116,12 @@ func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error
 // openClientFiles opens each file by itself. others have no measured requests, like a client's settings or its summary.
 // It returns no file as soon as one shows that the folder is a log in parts.
 func (r *Reader) openClientFiles(paths []string) (files []clientFile, others []string, err error) {
+	const maxLeadingOthers = 5
 	for _, path := range paths {
+		if files == nil && len(others) > maxLeadingOthers {
+			return nil, nil, nil
+		}
+
 		isPackedCopy := func(suffix string) bool {
 			plain, isPacked := strings.CutSuffix(path, suffix)
 			_, hasPlain := slices.BinarySearch(paths, plain)
@@ -129,11 +138,9 @@ func (r *Reader) openClientFiles(paths []string) (files []clientFile, others []s
 			return nil, nil, err
 		case hasBadRows:
 			return nil, nil, nil
-		case err != nil, opensResultTable(path, log), isSingleSummary(log):
+		case err != nil, log.Report().Measured == 0, opensResultTable(path, log), isSingleSummary(log):
 			others = append(others, path)
-		case log.Report().Measured == 0 && files != nil:
-			others = append(others, path)
-		case log.Report().Measured == 0, !mayBeClientLog(log):
+		case !mayBeClientLog(log):
 			return nil, nil, nil
 		default:
 			files = append(files, clientFile{path, log})

@@ -122,7 +122,7 @@ func (r *Reader) sourceOfPart(name string, part trace.LoadPart) (*Source, error)
 	source.Findings = findingsOfRows(rows)
 	if part.ClockDoubt != "" {
 		source.addRemark(
-			"The start times of %s are ignored, because %s. Its clock may have started again for a repetition.",
+			"The start times of %s are ignored, because by them %s. Its clock may have started again for a repetition.",
 			name, part.ClockDoubt)
 	}
 	return source, nil

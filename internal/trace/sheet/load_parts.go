@@ -3,6 +3,7 @@ package sheet
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -71,11 +72,9 @@ func (f *logFormat) describeLoadTest(report *trace.Report) error {
 		return nil
 	}
 
-	clocks := make([]runClock, len(survey.runs))
-	for i := range clocks {
-		clocks[i] = survey.clockOf(&survey.runs[i])
-	}
+	clocks := survey.clocks()
 	if hasWallClock && !wallClockShowsTest(survey.runs, clocks) {
+		f.tryStampsAsEnds()
 		return nil
 	}
 
@@ -84,6 +83,30 @@ func (f *logFormat) describeLoadTest(report *trace.Report) error {
 		f.noteConflict(report, clocks)
 	}
 	return nil
+}
+
+// tryStampsAsEnds asks for another pass if the timestamps show a load test only as the ends of its requests.
+func (f *logFormat) tryStampsAsEnds() {
+	isOpen := func(file *fileLayout) bool { return file.measures.stampsMayBeEnds && !file.measures.stampsAreEnds }
+	if !isOpen(f.clockFile) || slices.ContainsFunc(f.survey.endsMs, math.IsNaN) {
+		return
+	}
+
+	backdated := loadSurvey{runs: f.survey.runs, endsMs: f.survey.startsMs}
+	for i, stampMs := range f.survey.startsMs {
+		latencyMs := f.survey.endsMs[i] - stampMs
+		backdated.startsMs = append(backdated.startsMs, stampMs-latencyMs)
+	}
+	if !wallClockShowsTest(backdated.runs, backdated.clocks()) {
+		return
+	}
+
+	for _, file := range f.files {
+		if isOpen(file) {
+			file.measures.stampsAreEnds = true
+			f.needsReread = true
+		}
+	}
 }
 
 // checkLoadCells refuses a load that cannot be read, if the user has named its column or isLikelyTest is set. A
@@ -110,6 +133,14 @@ func byFirstStart(clocks []runClock) []runClock {
 // wallClockShowsTest tells a load test with dates or Unix times from a service's log with a gauge or a limit. Such a
 // clock cannot restart, so the loads of a test follow each other, none exceeds what it states, and most reach it.
 func wallClockShowsTest(runs []loadRun, clocks []runClock) bool {
+	// Some clients stamp all the rows of a load with the one time at which they saved it. That is no clock.
+	clocks = slices.Clone(clocks)
+	for i := range clocks {
+		if c := &clocks[i]; len(c.Starts) >= minMeanPartRows && c.firstStartMs() == c.lastStartMs() {
+			*c = runClock{}
+		}
+	}
+
 	sorted := byFirstStart(clocks)
 	for i := 1; i < len(sorted); i++ {
 		const roundingSteps = 10

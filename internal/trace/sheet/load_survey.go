@@ -97,6 +97,14 @@ type runClock struct {
 	surePeak int
 }
 
+func (s *loadSurvey) clocks() []runClock {
+	clocks := make([]runClock, len(s.runs))
+	for i := range clocks {
+		clocks[i] = s.clockOf(&s.runs[i])
+	}
+	return clocks
+}
+
 // clockOf returns the zero value for a run without start times.
 func (s *loadSurvey) clockOf(run *loadRun) (clock runClock) {
 	startsMs := s.startsMs[run.firstAnswer:][:run.numAnswered]

@@ -186,8 +186,12 @@ func (r *rowReader) checkIsRequest(file *fileLayout, row *logRow) error {
 		if ok && n > 1 {
 			message := usererr.New("%s is %d, so the row sums up requests whose own times and lengths are lost",
 				usererr.This, n).
-				Remedy("Export a row for each request.").
-				Advise("trace.rows", "Or add --rows plain to take each row as one request.")
+				Remedy("Export a row for each request.")
+			if file.hasLoadColumn() {
+				message = message.Advise("trace.column", "If it only counts the requests of a test, add --column requests=none.")
+			} else {
+				message = message.Advise("trace.rows", "Or add --rows plain to take each row as one request.")
+			}
 			return row.place.Fault(file.meaningColumnName(colRequestCount), text, "1").Worded(message)
 		}
 	}

@@ -69,6 +69,12 @@ func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 	return trace.LeaveOut(reason)
 }
 
+// isFailureWithoutStart reports whether a measurement's row has an error but no start, as a client's handler of
+// exceptions often writes it.
+func (f *fileLayout) isFailureWithoutStart(cells []string) bool {
+	return f.options.Measurement && f.measures != nil && isMissing(f.timeText(cells)) && f.measures.finishReason(cells) != ""
+}
+
 // failedNodes returns the value of [trace.Report].Failed, once time 0 is known.
 func (f *logFormat) failedNodes() (nodes []trace.Node) {
 	for _, failure := range f.failures {

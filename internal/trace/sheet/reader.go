@@ -148,6 +148,9 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	if row.hasTotalLabel && (timeErr != nil || r.format.totalsRows[place]) {
 		return trace.LeaveOut(reasonRowOfTotals)
 	}
+	if timeErr != nil && file.isFailureWithoutStart(cells) {
+		return r.leaveOutFailure(file, row)
+	}
 	if timeErr != nil && file.isCallKind(cells) {
 		return timeErr
 	}
