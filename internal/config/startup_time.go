@@ -5,7 +5,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/metrics/rundir"
@@ -31,8 +30,8 @@ func (p *pool) leavesStartupOpen() bool {
 func (p *pool) assumesStartup() bool { return p.hasAutoscaler() && p.leavesStartupOpen() }
 
 // needsInstantPilot reports whether a pilot with instant starts chooses the size at which the pool begins. The user gives
-// a start by stating both the size and the start-up time. A stated time needs no pilot if it is 0, if a schedule sets the
-// sizes, or under AISimulate's rules, whose pools start cold as in Dynamo's replay.
+// a start by stating both the size and the start-up time. A stated time needs no pilot if it is 0, or if a schedule sets
+// the sizes.
 func (p *pool) needsInstantPilot() bool {
 	scaling := &p.Cluster.Scaling
 	switch {
@@ -41,7 +40,7 @@ func (p *pool) needsInstantPilot() bool {
 	case !p.hasAutoscaler(), p.isSet(p.sizeKey()):
 		return false
 	}
-	return scaling.StartupMs > 0 && scaling.Policy != "schedule" && !strings.HasPrefix(p.Engine.Rules, "aisimulate")
+	return scaling.StartupMs > 0 && scaling.Policy != "schedule"
 }
 
 // deriveStartupTimes gives each pool that assumes a start-up time that time, in the section from which it has its scaling.

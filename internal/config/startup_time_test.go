@@ -92,7 +92,7 @@ func TestOnlyAStatedSizeWithAStatedTimeGivesTheStart(t *testing.T) {
 		time:                 "[false]",
 
 		policy + "cluster.scaling.startup_ms=0":                                                   "[false]",
-		policy + time + "engine.rules=aisimulate":                                                 "[false]",
+		policy + time + "engine.rules=aisimulate":                                                 "[true]",
 		policy + time + "cluster.prefill.num_instances=1 cluster.decode.router.mode=least_loaded": "[false true]",
 	} {
 		var needsPilot []bool

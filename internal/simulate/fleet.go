@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/simulate/cluster"
-	"github.com/reprise-sim/reprise/internal/simulate/engine"
 	"github.com/reprise-sim/reprise/internal/simulate/fleet"
 	"github.com/reprise-sim/reprise/internal/simulate/monitoring/kube"
 )
@@ -47,8 +46,6 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 			Pool:     f.pools[i],
 			All:      f.pools,
 			SLA:      plan.SLA,
-
-			FollowsAISimulate: plan.Pools[i].Engine.Rules == engine.Reference.Name,
 		}
 
 		// llm-d's filter and its scaling gauge share one saturation detector, whose thresholds are per DP rank.

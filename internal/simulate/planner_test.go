@@ -3,7 +3,6 @@ package simulate
 import (
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/simulate/cluster"
 	"github.com/reprise-sim/reprise/internal/simulate/fleet"
 	"github.com/reprise-sim/reprise/internal/simulate/routing"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -18,24 +17,6 @@ type hitRateProbe struct {
 func (p *hitRateProbe) Tick(s *fleet.Snapshot, _ []int) float64 {
 	p.hitRate = s.Traffic.Mean(fleet.HitRate)
 	return fleet.Never
-}
-
-func TestThePlannerAndTheRouterLearnOfTheAISimulateRules(t *testing.T) {
-	for rules, want := range map[string]bool{"aisimulate-0.13": true, "vllm-0.36": false} {
-		pool := Pool{Instances: 1, Scaling: fleet.Scaling{Policy: plannerPolicy}}
-		pool.Engine.Rules = rules
-		plan := &Plan{Pools: []Pool{pool}, Buckets: []routing.Bucket{{}}}
-
-		var setup fleet.Setup
-		_, err := newFleet(plan, func(_ string, s fleet.Setup) (fleet.Policy, error) {
-			setup = s
-			return new(hitRateProbe), nil
-		})
-		expect.NoError(t, err)
-
-		expect.Equal(t, "the Planner under "+rules, setup.FollowsAISimulate, want)
-		expect.Equal(t, "the router under "+rules, cluster.Environment(&pool.Engine, nil, 0).FollowsAISimulate, want)
-	}
 }
 
 func TestThePlannerSeesOnlyTheHitsThatTheKVRouterCounts(t *testing.T) {

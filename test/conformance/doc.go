@@ -6,8 +6,7 @@
 // reference/vllm_tiers.py and reference/sglang_tiers.py recorded the cases of cache tiers, which must agree
 // within limits instead of exactly.
 //
-// test/testdata/planner has decisions of the Planner of NVIDIA Dynamo 1.6.1 and 1.8.0, and REPRISE_PLANNER names a
-// folder with more.
+// test/testdata/planner has decisions of the Planner of NVIDIA Dynamo 1.8.0, and REPRISE_PLANNER names a folder with more.
 // A toy fleet that obeyed the Planner made its inputs, and a linear formula replaced its estimate of a forward pass.
 //
 // test/testdata/hpa has decisions of the HPA controller of Kubernetes 1.37.3, and REPRISE_HPA names a folder with more. The

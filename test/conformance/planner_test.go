@@ -14,13 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// dynamoOfAISimulate is the release whose Planner goes with the aisimulate rules.
-const dynamoOfAISimulate = "1.6.1"
-
-// plannerCase is a recorded run of Dynamo's Planner. It calls an aggregated pool "decode".
+// plannerCase is a recorded run of the Planner of Dynamo 1.8.0. It calls an aggregated pool "decode".
 type plannerCase struct {
 	Name    string
-	Dynamo  string // the release that decided; empty: dynamoOfAISimulate
 	Config  json.RawMessage
 	Engines map[string]struct {
 		GPUs        int        `json:"num_gpu"`
@@ -130,14 +126,13 @@ func TestPlanner(t *testing.T) {
 		}
 
 		for _, c := range cases {
-			c.Dynamo = cmp.Or(c.Dynamo, dynamoOfAISimulate)
-			t.Run(c.Name+"-"+c.Dynamo, c.runAndCompare)
+			t.Run(c.Name, c.runAndCompare)
 		}
 	}
 }
 
 func (c plannerCase) runAndCompare(t *testing.T) {
-	setup := fleet.Setup{Settings: fleet.Defaults(), FollowsAISimulate: c.Dynamo == dynamoOfAISimulate}
+	setup := fleet.Setup{Settings: fleet.Defaults()}
 	expect.NoError(t, json.Unmarshal(c.Config, &setup.Planner))
 	names, jobs := []string{"prefill", "decode"}, []fleet.Job{fleet.Prefill, fleet.Decode}
 	if len(c.Engines) == 1 {

@@ -43,7 +43,6 @@ func Environment(s *engine.Settings, m latency.Model, seed uint64) routing.Envir
 		PrefillMs: func(tokens, prefixLen int64) (float64, bool) {
 			return prefillMs(m, s.MaxNumBatchedTokens, tokens, prefixLen)
 		},
-		FollowsAISimulate: s.Rules == engine.Reference.Name,
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 type gpuBudget struct {
 	maxGPUs                   int // negative means unlimited
 	gpusPerInstance, minSizes poolCounts
-	clampsOnlyDown            bool // see [plannerRules]
 
 	// maxDeniedGPUs is the size of the largest proposal that exceeded the budget. oversizedFleetGPUs is the size of a
 	// ready fleet that exceeded the budget. Both are for the findings, and stay 0 if the case never occurs.
@@ -35,8 +34,8 @@ func (b *gpuBudget) checkProposal(desired poolCounts) bool {
 	return b.canAfford(desired)
 }
 
-// clamp scales sizes that exceed the budget down until they fit.
-// The decode pool may use the GPUs that the prefill pool leaves.
+// clamp scales sizes that exceed the budget down until they fit. The decode pool may use the GPUs that the prefill pool
+// leaves, but does not grow (Dynamo's proportional_clamp_pair).
 func (b *gpuBudget) clamp(n poolCounts) poolCounts {
 	first := (b.maxGPUs - b.minSizes[1]*b.gpusPerInstance[1]) / b.gpusPerInstance[0]
 	if !b.isPair() {
@@ -46,9 +45,7 @@ func (b *gpuBudget) clamp(n poolCounts) poolCounts {
 	scale := float64(b.maxGPUs) / float64(b.totalGPUs(n))
 	first = max(b.minSizes[0], min(first, int(float64(n[0])*scale)))
 	second := (b.maxGPUs - first*b.gpusPerInstance[0]) / b.gpusPerInstance[1]
-	if b.clampsOnlyDown {
-		second = max(b.minSizes[1], min(second, n[1]))
-	}
+	second = max(b.minSizes[1], min(second, n[1]))
 	return poolCounts{first, second}
 }
 

@@ -65,10 +65,10 @@ func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	return proposals
 }
 
-// sizeForDemand returns the instances that serve rate requests per second of the given lengths. The size is unknown
-// if a length or the capacity is 0.
+// sizeForDemand returns the instances that serve rate requests per second of the given lengths. With any demand, the size
+// is unknown if a length or the capacity is 0 (_compute_prefill_replicas and its siblings in throughput_scaling.py).
 func (p *plannedPool) sizeForDemand(rate float64, input, output int64) (size int, isKnown bool) {
-	if rate == 0 && p.rules.shrinksWithoutDemand {
+	if rate == 0 {
 		return 0, true
 	}
 	if input == 0 || output == 0 {

@@ -15,7 +15,6 @@ type plannedPool struct {
 	*Pool      // its state at the current tick
 	ready      []Instance
 	settings   *Planner
-	rules      plannerRules
 	traffic    *trafficMeans
 	minSize    int
 	thresholds scalingThresholds
@@ -69,7 +68,7 @@ func (p *plannedPool) proposeForLoad() int {
 		return 0
 	case p.settings.OptimizationTarget != "sla":
 		return p.proposeForThresholds()
-	case p.rules.shrinksIdlePools && !slices.ContainsFunc(p.ready, reportsWork):
+	case !slices.ContainsFunc(p.ready, reportsWork): // an idle pool shrinks whatever its estimates (_idle_sla_target)
 		return max(len(p.ready)-1, p.minSize)
 	}
 	return p.proposeForLatency()
@@ -174,8 +173,9 @@ func (p *plannedPool) proposeForLatency() int {
 	missesTTFT, missesITL := p.Job != Decode, p.Job != Prefill
 	hasRoom := true
 
-	// An unknown TTFT is no reason to grow, and forbids shrinking.
-	if p.Job != Decode && p.rules.awaitsFirstPrefill && p.promptTokens.isEmpty() {
+	// TTFT is unknown until a pass has had prompt tokens (has_live_prefill in perf_model/ais_adapter.py). That is no
+	// reason to grow, and forbids shrinking.
+	if p.Job != Decode && p.promptTokens.isEmpty() {
 		missesTTFT, hasRoom = false, false
 	}
 

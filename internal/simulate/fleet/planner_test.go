@@ -87,7 +87,7 @@ func TestThePlannerRestoresAPoolThatFaultsHaveTakenBelowItsFloor(t *testing.T) {
 }
 
 // The instances are ready, and all their passes take 20 ms. Each case has a budget of 8 GPUs.
-func TestThePlannerIsThatOfDynamo18UnlessTheRulesAreAISimulates(t *testing.T) {
+func TestThePlannerIsThatOfDynamo18(t *testing.T) {
 	byLoad := func(p *Planner) {
 		p.OptimizationTarget = "sla"
 		p.EnableLoadScaling, p.EnableThroughputScaling = true, false
@@ -97,32 +97,32 @@ func TestThePlannerIsThatOfDynamo18UnlessTheRulesAreAISimulates(t *testing.T) {
 	queueing.Waiting = 1
 
 	for _, c := range []struct {
-		name                 string
-		change               func(*Planner)
-		pools                []PoolInfo
-		instance             Instance
-		want, wantAISimulate string
+		name     string
+		change   func(*Planner)
+		pools    []PoolInfo
+		instance Instance
+		want     string
 	}{
 		{
 			// The sensitivity leaves 16 ms of the limit, which is less than a pass.
 			name:   "an idle pool shrinks even if its estimate forbids that",
 			change: func(p *Planner) { byLoad(p); p.ITLMs = new(20.0) },
 			pools:  []PoolInfo{{Job: Aggregated, GPUs: 1, Initial: 3}},
-			want:   "[2]", wantAISimulate: "[3]",
+			want:   "[2]",
 		},
 		{
 			name:     "a pool with queued requests is not idle",
 			change:   func(p *Planner) { byLoad(p); p.ITLMs = new(20.0) },
 			pools:    []PoolInfo{{Job: Aggregated, GPUs: 1, Initial: 3}},
 			instance: queueing,
-			want:     "[3]", wantAISimulate: "[3]",
+			want:     "[3]",
 		},
 		{
 			name:     "a pool keeps its size until a prefill has been seen",
 			change:   byLoad,
 			pools:    []PoolInfo{{Job: Aggregated, GPUs: 1, Initial: 3}},
 			instance: decoding,
-			want:     "[3]", wantAISimulate: "[2]",
+			want:     "[3]",
 		},
 		{
 			name: "a forecast of no requests needs no lengths",
@@ -132,7 +132,7 @@ func TestThePlannerIsThatOfDynamo18UnlessTheRulesAreAISimulates(t *testing.T) {
 				p.ThroughputAdjustmentIntervalSeconds = 5
 			},
 			pools: []PoolInfo{{Job: Aggregated, GPUs: 1, Initial: 3}},
-			want:  "[1]", wantAISimulate: "[3]",
+			want:  "[1]",
 		},
 		{
 			// One prefill instance is left, and the other 4 GPUs would be enough for four decode instances.
@@ -142,29 +142,27 @@ func TestThePlannerIsThatOfDynamo18UnlessTheRulesAreAISimulates(t *testing.T) {
 				{Job: Prefill, GPUs: 4, Initial: 2, ContextTokens: 100},
 				{Job: Decode, GPUs: 1, Initial: 2},
 			},
-			want: "[1 2]", wantAISimulate: "[1 4]",
+			want: "[1 2]",
 		},
 	} {
-		for followsAISimulate, want := range map[bool]string{false: c.want, true: c.wantAISimulate} {
-			setup := Setup{Settings: Defaults(), All: c.pools, FollowsAISimulate: followsAISimulate}
-			c.change(&setup.Planner)
-			policy, err := New("planner", setup)
-			expect.NoError(t, err)
+		setup := Setup{Settings: Defaults(), All: c.pools}
+		c.change(&setup.Planner)
+		policy, err := New("planner", setup)
+		expect.NoError(t, err)
 
-			var snapshot Snapshot
-			var targets []int
-			for _, pool := range c.pools {
-				snapshot.Pools = append(snapshot.Pools, Pool{
-					PoolInfo:  pool,
-					Profile:   &Profile{Model: new(steadyPass), Ranks: 1, Stages: 1, BatchTokens: 1000, KVTokens: 1000},
-					Instances: slices.Repeat([]Instance{c.instance}, pool.Initial),
-				})
-				targets = append(targets, pool.Initial)
-			}
-			policy.Tick(&snapshot, targets)
-
-			expect.Same(t, c.name, targets, want)
+		var snapshot Snapshot
+		var targets []int
+		for _, pool := range c.pools {
+			snapshot.Pools = append(snapshot.Pools, Pool{
+				PoolInfo:  pool,
+				Profile:   &Profile{Model: new(steadyPass), Ranks: 1, Stages: 1, BatchTokens: 1000, KVTokens: 1000},
+				Instances: slices.Repeat([]Instance{c.instance}, pool.Initial),
+			})
+			targets = append(targets, pool.Initial)
 		}
+		policy.Tick(&snapshot, targets)
+
+		expect.Same(t, c.name, targets, c.want)
 	}
 }
 

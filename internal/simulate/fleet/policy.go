@@ -60,8 +60,6 @@ type Setup struct {
 	// SaturatedQueue and SaturatedKVUsage are the waiting requests and the KV usage at which an instance's
 	// saturation is 1. Zero selects llm-d's default.
 	SaturatedQueue, SaturatedKVUsage float64
-	// FollowsAISimulate: the engines have AISimulate's rules, so the Planner is that of the Dynamo which has them too.
-	FollowsAISimulate bool
 }
 
 // Builder describes a named policy. New receives validated settings and reports further problems as

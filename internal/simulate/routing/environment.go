@@ -10,8 +10,6 @@ type Environment struct {
 	// PrefillMs returns the time to prefill the given number of tokens. The parameter before is the length of the
 	// cached prefix. PrefillMs is nil, or returns false, if the latency model has no estimate.
 	PrefillMs func(tokens, before int64) (float64, bool)
-	// FollowsAISimulate: the engines have AISimulate's rules, so kv_router is that of the Dynamo which has them too.
-	FollowsAISimulate bool
 }
 
 // Draws returns the placements' random stream for a seed.

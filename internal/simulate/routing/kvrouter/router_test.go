@@ -114,49 +114,46 @@ func TestAPrefillIsCreditedOnlyWithItsOwnProgress(t *testing.T) {
 		promptTokens int32 // 0: the row's first token
 	}
 	for _, c := range []struct {
-		name                 string
-		events               []event
-		want, wantAISimulate int64 // the load after the last event
+		name   string
+		events []event
+		want   int64 // the load after the last event
 	}{
 		{
 			// Of 192 tokens of progress, 128 came while the rank had nothing left to do.
 			name:   "an arrival behind an overdue prefill",
 			events: []event{{0, 1, 64}, {30_000, 2, 256}},
-			want:   256, wantAISimulate: 64 + 256 - 192,
+			want:   256,
 		},
 		{
 			// Row 2 took the whole 5 s, so row 1 has not begun.
 			name:   "a later prefill ends first",
 			events: []event{{0, 1, 64}, {0, 2, 64}, {5000, 2, 0}},
-			want:   64, wantAISimulate: 64 - 32,
+			want:   64,
 		},
 		{
 			// Of 320 tokens of progress, 64 served row 1 and 256 row 2. None is left for row 3.
 			name:   "a later prefill ends after much progress",
 			events: []event{{0, 1, 64}, {0, 2, 640}, {0, 3, 128}, {50_000, 2, 0}},
-			want:   128, wantAISimulate: 0,
+			want:   128,
 		},
 		{
 			name:   "the oldest prefill ends",
 			events: []event{{0, 1, 64}, {30_000, 2, 256}, {30_000, 1, 0}},
-			want:   256, wantAISimulate: 256,
+			want:   256,
 		},
 	} {
-		for followsAISimulate, want := range map[bool]int64{false: c.want, true: c.wantAISimulate} {
-			g := newRig(1, 1, func(s *routing.Settings) { s.PrefillLoadModel = "latency" })
-			g.env.FollowsAISimulate = followsAISimulate
+		g := newRig(1, 1, func(s *routing.Settings) { s.PrefillLoadModel = "latency" })
 
-			for _, e := range c.events {
-				g.nowMs = e.atMs
-				if e.promptTokens > 0 {
-					g.placeRow(e.row, e.promptTokens)
-				} else {
-					g.sendNotice(engine.First, e.row)
-				}
+		for _, e := range c.events {
+			g.nowMs = e.atMs
+			if e.promptTokens > 0 {
+				g.placeRow(e.row, e.promptTokens)
+			} else {
+				g.sendNotice(engine.First, e.row)
 			}
-
-			expect.Equal(t, c.name, g.readyRanks[0].prefillTokensAt(g.nowMs), want)
 		}
+
+		expect.Equal(t, c.name, g.readyRanks[0].prefillTokensAt(g.nowMs), c.want)
 	}
 }
 
