@@ -37,14 +37,21 @@ func (l *remarkLog) String() string {
 
 func TestOnlyUnrecordedRequestsThatGenerateTextAreLost(t *testing.T) {
 	for path, numLost := range map[string]int{
-		"/v1/responses/compact":                 1,
-		"/v1beta/models/gemini:generateContent": 1,
-		"/model/claude/converse-stream":         1,
-		"/v1/responses/input_tokens":            0,
-		"/v1/messages/count_tokens":             0,
-		"/v1/embeddings":                        0,
-		"/v1beta/models/gemini:countTokens":     0,
-		"/v1/responses/resp_1/cancel":           0,
+		"/v1/responses/compact":                    1,
+		"/v1beta/models/gemini:generateContent":    1,
+		"/model/claude/converse-stream":            1,
+		"/v1/chat/completions/batch":               1,
+		"/model/llama/invoke-with-response-stream": 1,
+		"/model/us.anthropic.claude-v1:0/invoke":   1,
+		"/v1/models/claude:streamRawPredict":       1,
+		"/v1/models/claude:rawPredict":             1,
+		"/v1/models/count-tokens:rawPredict":       0,
+		"/model/amazon.titan-embed/invoke":         0,
+		"/v1/responses/input_tokens":               0,
+		"/v1/messages/count_tokens":                0,
+		"/v1/embeddings":                           0,
+		"/v1beta/models/gemini:countTokens":        0,
+		"/v1/responses/resp_1/cancel":              0,
 	} {
 		var remarks remarkLog
 		server := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
@@ -56,6 +63,20 @@ func TestOnlyUnrecordedRequestsThatGenerateTextAreLost(t *testing.T) {
 		expect.Equal(t, path, result.Missing, numLost)
 		expect.Equal(t, path+" is named", strings.Contains(remarks.String(), path), numLost > 0)
 	}
+}
+
+func TestAResponseInTheBackgroundIsLostForThatReason(t *testing.T) {
+	var remarks remarkLog
+	server := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"id":"resp_1","object":"response","status":"queued","output":[],"usage":null}`)
+	})
+	session := startRecorder(t, server, remarks.attach)
+
+	session.post("/v1/responses", `{"model":"m","input":"a","background":true}`)
+	session.finish()
+
+	expect.Says(t, "the remarks", remarks.String(), "runs in the background")
 }
 
 // echoAfterUpgrade accepts an upgrade, and sends back what it receives.

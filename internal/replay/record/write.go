@@ -85,7 +85,7 @@ func (c *call) writeToJournal() {
 	request := c.request
 	hasOnePrompt := request != nil && !request.Broken && !request.Batched
 	wantsIDs := !ids.isComplete() && c.recorder.opts.IDs != IDsAnswer
-	if written && answered && wantsIDs && hasOnePrompt {
+	if written && answered && wantsIDs && hasOnePrompt && !c.isStillInBackground(entry) {
 		c.recorder.idResolver.enqueue(newIDLookup(c, entry, ids))
 	} else if reason := c.lossReason(entry, ids); reason != "" {
 		c.recorder.logLostCall(reason)
@@ -110,10 +110,17 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 		return ""
 	case entry.Batched:
 		return "it has several prompts, which a trace cannot hold; send one in each request"
+	case c.isStillInBackground(entry):
+		return "it runs in the background, so its response has no output yet; let the client leave out the field background"
 	case ids.lacksLength(entry.Input, entry.Output):
 		return noTokenCountsReason
 	}
 	return ""
+}
+
+// isStillInBackground reports whether the server has only accepted a call, whose output the client fetches later.
+func (c *call) isStillInBackground(entry *journal.Call) bool {
+	return c.request != nil && c.request.IsBackground && entry.Output < 0 && entry.FirstMs == nil
 }
 
 // unsupportedReason names the way in which a call passed unrecorded, and how to avoid it.

@@ -100,9 +100,10 @@ func (f spanForest) decodeSpanOf(prefill *Span, candidates []*Span, isPaired map
 	return decode
 }
 
-// isNamedPrefill reports whether the name of a span's service or of its parent, a proxy's span, says "prefill".
+// isNamedPrefill reports whether the name of a span, of its service or of its parent, a proxy's span, says "prefill".
+// SGLang calls its spans "prefill Req ID" and "decode Req ID" (trace_req_start).
 func (f spanForest) isNamedPrefill(span *Span) bool {
-	names := span.service
+	names := span.name + " " + span.service
 	if parent := f.parent(span); parent != nil {
 		names += " " + parent.name
 	}

@@ -54,6 +54,10 @@ func TestOnlyTheSpansOfOneDisaggregatedRequestAreJoined(t *testing.T) {
 			append(proxy, engineSpan("p in prefill 0-100", "a", 500, 1, 100), engineSpan("d in decode 105-900", "b", 500, 30, 40)),
 			joined,
 		},
+		"two ids, and the names of SGLang's spans": {
+			[]string{engineSpan("prefill 0-100", "a", 500, 1, 100), engineSpan("decode 0-900", "b", 500, 30, 145)},
+			joined,
+		},
 		"inside the client's span": {
 			[]string{client, engineSpan("p in c 0-100", "a", 500, 1, 100), engineSpan("d in c 105-900", "a", 500, 30, 40)},
 			joined,

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 )
 
 // API is one of the APIs that are recorded.
@@ -63,10 +65,16 @@ var nativeAPIPaths = setOf("/completion", "/infill", "/generate", "/generate_str
 const CompactPath = "/responses/compact"
 
 // unrecordedPathSuffixes end the other endpoints at which a model reads a prompt and writes: OpenAI's compaction,
-// Gemini's generateContent, Bedrock's Converse and Cohere's chat.
+// vLLM's batch of chats, Gemini's generateContent, the streams of other models on Vertex AI, Bedrock's Converse and its
+// streamed InvokeModel, and Cohere's chat.
 var unrecordedPathSuffixes = []string{
-	CompactPath, ":generateContent", ":streamGenerateContent", "/converse", "/converse-stream", "/v2/chat",
+	CompactPath, "/chat/completions/batch", ":generateContent", ":streamGenerateContent", ":streamRawPredict",
+	"/converse", "/converse-stream", "/invoke-with-response-stream", "/v2/chat",
 }
+
+// claudeCallPath matches a call of Claude without a stream, on Bedrock or Vertex AI. For other models, these endpoints
+// also give embeddings, images or token counts.
+var claudeCallPath = lazyregexp.New(`/models?/[^/]*claude[^/]*(/invoke|:rawPredict)$`)
 
 // webSocketPathSuffixes end the endpoints at which OpenAI's Responses and Realtime APIs take calls over a WebSocket.
 var webSocketPathSuffixes = []string{"/responses", "/realtime"}
@@ -78,6 +86,8 @@ func Unsupported(req *http.Request) bool {
 		return slices.ContainsFunc(webSocketPathSuffixes, hasSuffix)
 	}
 
-	generatesText := nativeAPIPaths[req.URL.Path] || slices.ContainsFunc(unrecordedPathSuffixes, hasSuffix)
+	generatesText := nativeAPIPaths[req.URL.Path] ||
+		slices.ContainsFunc(unrecordedPathSuffixes, hasSuffix) ||
+		claudeCallPath.MatchString(req.URL.Path)
 	return req.Method == http.MethodPost && generatesText
 }

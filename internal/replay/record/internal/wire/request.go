@@ -34,6 +34,8 @@ type Request struct {
 	Previous string // id of the response that this request continues
 	// Conversation is the id of the server-side conversation that this request continues.
 	Conversation string
+	// IsBackground is set if the Responses API answers at once, and the client fetches the output later.
+	IsBackground bool
 	// Other holds digests of other fields that affect the response.
 	Other map[string]string
 	// ExpertsFrom is the first position whose expert ids the client asks for; −1 is the prompt's last.

@@ -20,6 +20,7 @@ var responsesParser = apiParser{
 			r.parseInputItems(input)
 		}
 
+		r.IsBackground = body.get("background").Bool()
 		r.Previous = body.get("previous_response_id").Str
 		conversation := body.get("conversation")
 		r.Conversation = cmp.Or(conversation.Get("id").Str, conversation.Str)
