@@ -354,8 +354,9 @@ type Report struct {
 	callsWithoutPriority, callsWithPriority int
 	// reportedTokens sums the prompts for which the server reported its cache hits, and cachedTokens sums those hits.
 	cachedTokens, reportedTokens int64
-	// LoggedHitRatio is the fraction of a request log's prompt tokens that its rows state as cached, or 0.
-	LoggedHitRatio float64 `json:"-"`
+	// LoggedHitRatio is the fraction of a request log's prompt tokens that its rows state as cached. It is nil if no
+	// row has such a count.
+	LoggedHitRatio *float64 `json:"-"`
 	// HasSessions is set if several rows of a request log name the same session.
 	HasSessions bool `json:"-"`
 	// GapsMs holds the recorded times between two tokens of all calls, if the format has them.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
 )
@@ -42,7 +43,7 @@ func (v summaryView) resultRows() (rows [][2]string) {
 
 	// A brief table omits a hit rate of 0 if the traffic was generated without anything to hit.
 	mayHit := s.KnowsPrefixes && (s.Load.Assumed == nil || s.Load.Assumed.Cached > 0)
-	if !v.brief || s.FirstReuse > 0 || s.RecordedReuse != nil || s.LoggedReuse > 0 || mayHit {
+	if !v.brief || s.FirstReuse > 0 || s.RecordedReuse != nil || optional.Or(s.LoggedReuse, 0) > 0 || mayHit {
 		rows = append(rows, [2]string{"prefix cache", reuse})
 	}
 
@@ -66,12 +67,12 @@ func (v summaryView) resultRows() (rows [][2]string) {
 // describeLoggedReuse continues the simulated hit rate with that of the log, if it states one.
 func describeLoggedReuse(s *metrics.Summary) string {
 	const maxShortfall = 0.1
-	if s.LoggedReuse == 0 {
+	if s.LoggedReuse == nil {
 		return ""
 	}
 
-	text := "; " + formatPercent(s.LoggedReuse) + " % in the whole log"
-	if s.TurnsMayOverlap && s.LoggedReuse-s.FirstReuse > maxShortfall {
+	text := "; " + formatPercent(*s.LoggedReuse) + " % in the whole log"
+	if s.TurnsMayOverlap && *s.LoggedReuse-s.FirstReuse > maxShortfall {
 		numClients := math.Round(float64(*s.Load.Concurrency) / s.Load.Scale) // before --scale, which users get too
 		text += fmt.Sprintf(
 			". Under --concurrency, the turns of a session do not wait for each other. To make them wait, replace it by --users %.0f --think none.",

@@ -297,7 +297,7 @@ func TestTheLoggedHitRateStandsBesideTheSimulatedOne(t *testing.T) {
 	} {
 		s := summaryOfTenRequests()
 		s.Load = &metrics.Load{Scale: 2, Speedup: 1, Concurrency: new(16)}
-		s.FirstReuse, s.LoggedReuse = c.simulated, 0.75
+		s.FirstReuse, s.LoggedReuse = c.simulated, new(0.75)
 		s.TurnsMayOverlap = c.turnsMayOverlap
 
 		screen := unwrappedScreen(t, s, false)

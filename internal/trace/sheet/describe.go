@@ -94,7 +94,9 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 	format.filler.arrivalSpread = format.chooseSpreading(r.stats.ticks, report)
 	format.filler.sharingRules, err = r.stats.chooseSharing(&format.options, report)
 	report.HasSessions = len(format.filler.turnsBySession) > 0
-	report.LoggedHitRatio = r.stats.hitRatio(report)
+	if r.stats.numWithCachedCount > 0 {
+		report.LoggedHitRatio = new(r.stats.hitRatio(report))
+	}
 	format.noteClockRestarts(report)
 	if format.tokensPerBlockID > 0 {
 		r.describeBlockIDs(header, report)

@@ -41,6 +41,11 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 	}
 	if options.ReadsText {
 		report.Summary = "shared prefixes from the logged text"
+		if s.numWithCachedCount > 0 {
+			hitRate := human.Percent(s.hitRatio(report))
+			report.Summary += " (logged hit rate: " + hitRate + ")"
+			addNote(report, &report.Minor, "the logged prefix cache hit rate is "+hitRate)
+		}
 	}
 	if options.readsBlockIDs() || options.ReadsText { // nothing needs to be inferred
 		rules.sharingSource = SharingNone

@@ -15,11 +15,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/internal/chatcalls"
 	"github.com/reprise-sim/reprise/internal/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/internal/trace/tasks"
 )
 
 // rowText is the text of a row's request, or the reason why it has none.
 type rowText struct {
 	call      json.RawMessage // the value of [trace.Details].Messages
+	cacheSalt string
 	fault     *trace.Fault
 	isMissing bool // the fault is that no column has messages
 }
@@ -89,27 +91,30 @@ func (r *rowReader) readPrompt(file *fileLayout, row *logRow, columnName, text s
 	if message := explainDamage(stored); message != nil {
 		return rowText{fault: textFault(row, columnName, message)}
 	}
-	return rowText{call: stored}
+
+	cacheSalt := cmp.Or(gjson.Get(text, tasks.SaltField).Str, firstFilledCell(r.cells, file.text.cacheSalt))
+	return rowText{call: stored, cacheSalt: strings.Clone(cacheSalt)}
+}
+
+// firstFilledCell returns the first cell of some columns that has a value, or "".
+func firstFilledCell(cells []string, columns []int) string {
+	for _, column := range columns {
+		if !isMissing(cells[column]) {
+			return cells[column]
+		}
+	}
+	return ""
 }
 
 // bodyMembers returns a row's tools and system prompt as members of a JSON object, each after a comma.
 func (f *fileLayout) bodyMembers(cells []string) string {
-	firstCell := func(columns []int) string {
-		for _, column := range columns {
-			if !isMissing(cells[column]) {
-				return cells[column]
-			}
-		}
-		return ""
-	}
-
 	var members []byte
-	if tools := jsonOfCell(firstCell(f.text.tools)); tools != "" {
+	if tools := jsonOfCell(firstFilledCell(cells, f.text.tools)); tools != "" {
 		members = jsonrow.AppendText(append(members, `,"tools":`...), tools)
 	}
 
 	// Anthropic's API also takes a list of blocks.
-	system := firstCell(f.text.system)
+	system := firstFilledCell(cells, f.text.system)
 	if blocks := jsonOfCell(system); strings.HasPrefix(blocks, "[") && gjson.Get(blocks, "0.text").Exists() {
 		members = append(append(members, `,"system":`...), blocks...)
 	} else if system != "" {
@@ -189,7 +194,7 @@ func explainBodyFault(row *logRow, fault jsonrow.Fault) *usererr.Error {
 	return usererr.New("%s cannot be read as a request, because %s", usererr.This, cause.Statement())
 }
 
-// attach gives a call its text. t may be nil.
+// attach gives a call its text and its cache salt. t may be nil.
 func (t *rowText) attach(n *trace.Node, slab *trace.Slab) {
 	if t == nil {
 		return
@@ -198,6 +203,9 @@ func (t *rowText) attach(n *trace.Node, slab *trace.Slab) {
 		n.Details = slab.Details()
 	}
 	n.Details.Messages = t.call
+	if t.cacheSalt != "" {
+		n.Details.Sampling, _ = json.Marshal(map[string]string{tasks.SaltField: t.cacheSalt}) // strings cannot fail
+	}
 }
 
 // textStats collects the simulated rows whose text cannot be used.

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trace"
+	"github.com/reprise-sim/reprise/internal/trace/internal/readerkit"
 )
 
 // A log may hold each request's messages. They are read only for a tokenizer, which then gives the exact prompts.
@@ -32,9 +33,10 @@ type textColumns struct {
 	messages []int // best first
 	// tools and system go with a bare list of messages. A request's body has its own.
 	tools, system []int
+	cacheSalt     []int // in the body or beside it
 }
 
-func (t textColumns) all() []int { return slices.Concat(t.messages, t.tools, t.system) }
+func (t textColumns) all() []int { return slices.Concat(t.messages, t.tools, t.system, t.cacheSalt) }
 
 // findTextColumns finds the columns of the text, and makes splitters keep their JSON whole.
 func (c *columnSet) findTextColumns() {
@@ -57,6 +59,12 @@ func (c *columnSet) findTextColumns() {
 	parents := table.Key(name[:strings.LastIndexByte(name, '.')+1])
 	c.text.tools = columnsWithKeys(parents+"tools", parents+"modelparameterstools")
 	c.text.system = columnsWithKeys(parents + "system")
+
+	for i, name := range c.Names {
+		if readerkit.GuessFieldKind(name) == readerkit.LikeSalt {
+			c.text.cacheSalt = append(c.text.cacheSalt, i)
+		}
+	}
 
 	for _, field := range c.jsonFields {
 		field.holdsText = slices.Contains(c.text.messages, field.column)

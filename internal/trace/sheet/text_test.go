@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trace/internal/tracetest"
+	"github.com/reprise-sim/reprise/internal/trace/tasks"
 )
 
 const (
@@ -58,9 +59,9 @@ func TestToolsThatFirstAppearLateAreRead(t *testing.T) {
 	text := strings.Repeat(jsonLogRow(0, `"messages":`+question), numEarlyRows) +
 		jsonLogRow(1, `"messages":`+question+`,"tools":`+toolList)
 
-	tasks := tracetest.Tasks(t, mustRead(t, withText, text))
+	allTasks := tracetest.Tasks(t, mustRead(t, withText, text))
 
-	expect.Says(t, "the last call", string(tasks[numEarlyRows].Nodes[0].Details.Messages), toolList)
+	expect.Says(t, "the last call", string(allTasks[numEarlyRows].Nodes[0].Details.Messages), toolList)
 }
 
 func TestAnthropicsBodiesKeepTheirSystemPromptAndTheirAPI(t *testing.T) {
@@ -127,4 +128,37 @@ func TestWithoutATokenizerTextIsNamedButNotKept(t *testing.T) {
 		{text: jsonLogRow(0, `"messages":[{"role":"user","content":"redacted-by-litellm"}]`), says: "[50/7]", not: note},
 		{o: Options{Columns: Columns{Messages: NoColumn}}, text: text, says: "[50/7]", not: note},
 	})
+}
+
+func TestTheTextComesWithItsCacheSalt(t *testing.T) {
+	const (
+		body   = `{"cache_salt":"user-1","messages":` + question + "}"
+		header = "ts,prompt_tokens,completion_tokens,"
+	)
+	for text, want := range map[string]string{
+		jsonLogRow(0, `"request_body":`+body):                                                 "user-1",
+		jsonLogRow(0, `"cache_salt":"user-1","messages":`+question):                           "user-1",
+		jsonLogRow(0, `"cache_salt":null,"messages":`+question):                               "",
+		header + "messages,Cache Salt\n0,50,7," + csvCell(question) + ",user-1\n":             "user-1",
+		header + "request_body\n0,50,7," + csvCell(strings.ReplaceAll(body, `"`, "'")) + "\n": "user-1",
+	} {
+		log := mustRead(t, withText, text)
+
+		call := tracetest.Tasks(t, log)[0].Nodes[0]
+		expect.Equal(t, text, tasks.CacheSalt(&call), want)
+		expect.Equal(t, text+": a caution", strings.Contains(strings.Join(log.Report().Notes, " "), "salt"), false)
+	}
+}
+
+func TestALogWithTextStatesItsOwnHitRateEvenIfThatIsZero(t *testing.T) {
+	for members, want := range map[string]string{
+		`"cached_tokens":20,`: "shared prefixes from the logged text (logged hit rate: 40 %)", // of 50 prompt tokens
+		`"cached_tokens":0,`:  "shared prefixes from the logged text (logged hit rate: 0 %)",
+		"":                    "shared prefixes from the logged text",
+	} {
+		report := mustRead(t, withText, jsonLogRow(0, members+`"messages":`+question)).Report()
+
+		expect.Equal(t, members, report.Summary, want)
+		expect.Equal(t, members+" has a rate", report.LoggedHitRatio != nil, members != "")
+	}
 }
