@@ -61,6 +61,8 @@ func (t *translator) classifyUnmodelled(c *Command) {
 		case matchesAny(inertNames, name):
 		case matchesAny(kernelNames, name):
 			t.Tuning = append(t.Tuning, option)
+		case option == "--"+specConfigFlag && c.drafter(t.model).method != "": // the drafts themselves are simulated
+			unmodelled = append(unmodelled, name)
 		default:
 			unmodelled = append(unmodelled, option)
 		}

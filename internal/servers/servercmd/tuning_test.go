@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/simulate/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func translationOf(t *testing.T, text string) *Translation {
@@ -115,4 +116,15 @@ func TestEveryKeyOfAnEngineHasItsFlag(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAFieldOfSimulatedDraftsIsNamedWithoutTheWholeFlag(t *testing.T) {
+	const field = "num_speculative_tokens_per_batch_size"
+	c, err := parseOne(`vllm serve M -sc '{"method": "ngram", "num_speculative_tokens": 3, "`+field+`": [[1, 4, 3]]}'`, readFile)
+	expect.NoError(t, err)
+
+	translation, err := c.Translate(nil)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "unmodelled", translation.Unmodelled, []string{"--speculative-config." + field})
 }
