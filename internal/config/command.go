@@ -43,6 +43,8 @@ type userServers struct {
 	fleet         *fleetcmd.Fleet       // the servers' commands, or nil
 	deployment    *manifest.Deployment  // the files of that fleet, or nil
 	serverFacts
+
+	hasAssumedVersion bool // Version is only that of KServe's preset
 }
 
 // serverFacts are the facts about the servers that a run.json or a correction stores with their commands.
@@ -234,6 +236,10 @@ func (s serverKeySync) effectiveRecord() *rundir.ServerCommand {
 
 	// A note is dropped with its key. General notes and those on autoscalers stay.
 	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool {
+		if key == rulesKey { // the newest rules are a default, so they are not among the keys
+			return s.isOverridden(key)
+		}
+
 		hasYielded := isPoolRouterKey(key) && !s.config.isSet(key) // see [serverKeySync.yieldToKey]
 		return key != "" && !isAutoscalerNote(key) && (hasYielded || !slices.Contains(record.Keys, key))
 	})
@@ -356,6 +362,12 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 			"This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
 	}
 
+	const conditionalFlag = "--router-conditional-disagg" // of Dynamo's frontend
+	if slices.Contains(unmodelled, conditionalFlag) && s.config.Cluster.isDisaggregated() {
+		unmodelled = slices.DeleteFunc(unmodelled, func(flag string) bool { return strings.HasPrefix(flag, conditionalFlag) })
+		findings.Add("unmodelled_flag", conditionalPrefillFormat, conditionalFlag)
+	}
+
 	remedy := "Check the figures against a replay on that server"
 	if slices.ContainsFunc(unmodelled, enablesAdapters) {
 		remedy = unmodelledAdaptersRemedy
@@ -382,8 +394,9 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 		instances += p.numInstances
 	}
 
+	startupFailures := s.startupFindings(pools)
 	findings.Join(s.draftShapeFindings(pools)...)
-	findings.Join(s.startupFindings(pools)...)
+	findings.Join(startupFailures...)
 	findings.Join(s.kvEventFindings(pools)...)
 
 	// A note on the router matters only if a router has a choice,
@@ -403,13 +416,18 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	})
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
+			var consequence string
+			if key == rulesKey && startupFailures == nil { // those failures hold in every version
+				consequence = s.config.describeStartByVersion()
+			}
+
 			severity := metrics.Caution
-			if slices.Contains(s.commandRecord.Routine, note) {
+			if slices.Contains(s.commandRecord.Routine, note) && consequence == "" {
 				severity = metrics.Note
 			}
 			findings.Join(metrics.Finding{
 				Code:   "deployment_reading",
-				Text:   note,
+				Text:   human.Join(" ", consequence, note),
 				Advice: s.AdviceByNote[note],
 			}.AtMost(severity))
 		}

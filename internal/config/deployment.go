@@ -21,7 +21,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/simulate/engine"
 )
 
 // Deployment returns the files of [Sources].Deployments as they were read, or nil.
@@ -191,6 +190,8 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 
 // readSite collects what the files say about a pool besides its commands.
 func (r *fleetReader) readSite(poolIndex int, site *manifest.Site) {
+	r.presetVersions[poolIndex] = site.PresetVersion
+
 	p := &r.fleet.Pools[poolIndex]
 	commandStart, backend := p.Command().Start(), p.Command().Engine()
 	if site.GPU != "" && r.finalConfig.acceptsKey("latency.gpu", backend) {
@@ -216,45 +217,39 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 		return nil
 	}
 
-	// A command without a version gets the newest rules.
-	rules, exact := rulesFor(backend, cmp.Or(command.Version, "9999.0"))
-	if command.Version == "" {
-		if card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency); card != nil &&
-			card.Server != nil && card.Deployment.Backend == backend {
-			rules = card.Deployment.Rules + " for the measured model"
-		}
-		if source != "" && !r.finalConfig.isSet(rulesKey) {
-			r.addRoutineNote("",
-				"The %s does not give the version of %s, so the run assumes the rules and defaults of %s%s.",
-				source, backend, rules, versionAdvice.Tail())
-		}
+	version := command.Version
+	if version == "" && source != "" {
+		version = r.assumeVersion(poolIndex, source)
+	}
+	if version == "" {
 		return nil
 	}
 
+	rules, exact := rulesFor(backend, version)
+	isAssumed := command.Version == ""
 	r.addSetting(poolIndex, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
-	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, command.Version)
+	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, version)
 	isSized := slices.ContainsFunc([]string{tunable.GPUMemoryUtilization, cacheBytesKey, tunable.Blocks},
 		func(key string) bool {
 			return r.finalConfig.isSet(key) ||
 				slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
 		})
-	if !exact && source != "" {
+	if !exact && source != "" && !isAssumed {
 		except := textIf(isOld && !isSized,
 			", except for the "+source+"'s default GPU memory utilization of "+utilization.Value)
 		r.addRoutineNote("",
 			"The %s has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.",
-			source, backend, command.Version, rules, except)
+			source, backend, version, rules, except)
 	}
 	if isOld && !isSized && r.finalConfig.namesGPU() {
 		defaults = append(defaults, utilization)
 	}
 
-	caching, isOff := servercmd.EarlierCaching(backend, command.Version, model)
+	caching, isOff := servercmd.EarlierCaching(backend, version, model)
 	hasTier := r.setsCache(poolIndex) || r.finalConfig.isExplicit("cluster.cache")
 	if isOff && !hasTier && r.isUnset(poolIndex, caching.Key) &&
 		!command.Resolved.Get("enable_prefix_caching").Bool() {
-		r.addRoutineNote(caching.Key,
-			"Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28.")
+		r.noteEarlierCaching(isAssumed)
 		defaults = append(defaults, caching)
 	}
 	return defaults
@@ -274,16 +269,10 @@ func rulesFor(backend, version string) (rules string, exact bool) {
 		return "vllm-0.35", false
 	}
 
-	for _, b := range engine.Builders() {
-		for _, set := range b.RuleSets { // from the newest
-			rulesVersion, versioned := strings.CutPrefix(set.Name, backend+"-")
-			if b.Backend != backend || !versioned {
-				continue
-			}
-			rules = set.Name
-			if order := slices.Compare(majorMinor(rulesVersion), majorMinor(version)); order <= 0 {
-				return rules, order == 0
-			}
+	for _, rules = range versionedRules(backend) {
+		rulesVersion := strings.TrimPrefix(rules, backend+"-")
+		if order := slices.Compare(majorMinor(rulesVersion), majorMinor(version)); order <= 0 {
+			return rules, order == 0
 		}
 	}
 	return rules, false

@@ -46,6 +46,7 @@ var (
 	pickerAdvice    = advice.On("cluster.router.mode", "set them under cluster.router, or name the nearest --router")
 	leftOutAdvice   = advice.On("", "check the figures against a replay")
 	usePickerAdvice = advice.On("cluster.router.mode", "add the InferencePool as another --deployment, or give --router llm_d")
+	imageAdvice     = advice.On("", "for another version, give the container its image")
 	versionAdvice   = advice.On("engine.rules", "for an older one, set engine.rules")
 	optionsAdvice   = advice.On("", "Give yours with --set")
 	routerAdvice    = advice.On("cluster.router.mode",

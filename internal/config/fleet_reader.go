@@ -44,6 +44,9 @@ type fleetReader struct {
 	gaps           []servercmd.Gap       // settings that cannot be read
 	record         rundir.ServerCommand
 
+	presetVersions []string // the [manifest.Site].PresetVersion of each pool
+	assumedVersion string   // that version, if some pool gets it
+
 	sharesAutoscaler bool // one autoscaler sizes all pools
 }
 
@@ -65,6 +68,7 @@ func (s serverKeySync) newFleetReader(sources *Sources, sourceName string, fleet
 		finalConfig:    final,
 		locationOf:     func(script.Word) string { return "" },
 		settingsByPool: make([][]servercmd.Setting, len(fleet.Pools)),
+		presetVersions: make([]string, len(fleet.Pools)),
 	}
 }
 
@@ -157,7 +161,8 @@ func (r *fleetReader) applyKeys() error {
 	r.config.userServers.sourceName = r.sourceName
 	r.config.userServers.sourceKind = keys.Server
 	r.config.userServers.Engine = r.fleet.Pools[0].Command().Engine()
-	r.config.userServers.Version = r.fleet.Pools[0].Command().Version
+	r.config.userServers.Version = cmp.Or(r.assumedVersion, r.fleet.Pools[0].Command().Version)
+	r.config.userServers.hasAssumedVersion = r.assumedVersion != ""
 	r.config.userServers.Adapters = r.fleet.Pools[0].Command().Adapters()
 	r.config.yieldServedModels(r.fleet.Pools[0].Command())
 	r.config.userServers.commandRecord = &r.record
@@ -530,7 +535,8 @@ func gapMessage(gap servercmd.Gap) *usererr.Error {
 			Advise(gap.Key, "Or give it with %s.", argument)
 	}
 	if gap.Key == servercmd.RouterKey {
-		unknown = usererr.New("%s cannot be simulated", gap.Subject)
+		return usererr.New("%s cannot be simulated", gap.Subject).Because("%s", gap.Cause).
+			Advise(gap.Key, `Choose another router with %s, from those of "reprise catalog routers".`, argument)
 	}
 	return unknown.Because("%s", gap.Cause).Advise(gap.Key, "Give it with %s.", argument)
 }

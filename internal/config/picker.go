@@ -57,6 +57,13 @@ func (r *fleetReader) hasPicker(serverPool servercmd.Pool) bool {
 	return r.finalConfig.Cluster.Router.Mode == pickerMode
 }
 
+const (
+	allThroughPrefill = "The run sends every request through the prefill pool"
+	// conditionalPrefillFormat takes the name of what turns conditional disaggregation on.
+	conditionalPrefillFormat = allThroughPrefill + ", because conditional disaggregation is not modelled. " +
+		"With %s, the real decode servers compute some prompts themselves: check the figures against a replay."
+)
+
 // notePicker says how the simulated picker differs from its configuration, which is called name.
 func (r *fleetReader) notePicker(name string, picker *manifest.Picker) {
 	// A note under the router's key is kept only while the files choose the router of every pool.
@@ -76,10 +83,12 @@ func (r *fleetReader) notePicker(name string, picker *manifest.Picker) {
 				"those too, but adds no-hit-lru-scorer to a single pool, and scores a decode pool by its active requests "+
 				"and prefixes. Versions 0.17 to 0.19 score only the queue and the prefixes.")
 	}
+
+	// These notes have no key, because they also hold if each pool has only one instance.
 	if picker.SkipsPrefill != "" {
-		r.addNote(noteKey,
-			"The run disaggregates every request, but with %s, llm-d sends none to the prefill pool, because %s.",
-			name, picker.SkipsPrefill)
+		r.addNote("", allThroughPrefill+", but with %s, llm-d sends none to that pool, because %s.", name, picker.SkipsPrefill)
+	} else if picker.SkipsSomePrefills {
+		r.addNote("", conditionalPrefillFormat, name)
 	}
 
 	if picker.NotRead != nil {

@@ -126,7 +126,7 @@ func TestACautionNamesAPrefillPoolThatThePickerNeverUses(t *testing.T) {
 	files := twoServers("prefill") + twoServers("decode") + inferencePool + pickerObject + "plugins: [{type: disagg-profile-handler}]\n"
 
 	_, cautions := pickedRouters(t, files)
-	expect.Says(t, "with the picker", cautions, "sends none to the prefill pool*names no decider")
+	expect.Says(t, "with the picker", cautions, "through the prefill pool*sends none*names no decider")
 
 	_, cautions = pickedRouters(t, files, "cluster.router.mode=random")
 	expect.Says(t, "with another router", cautions, "")

@@ -16,7 +16,7 @@ import (
 const dynamoWorker = `kind: DynamoGraphDeployment
 spec:
   services:
-    Worker: {replicas: 2, main: {command: [python3, -m, dynamo.vllm, --model, Qwen/Qwen3-32B]}}
+    Worker: {replicas: 2, main: {command: [python3, -m, dynamo.vllm, --model, Qwen/Qwen3-32B, --max-model-len=16384]}}
 `
 
 const dynamoPair = `kind: DynamoGraphDeployment

@@ -123,6 +123,9 @@ func (c *Config) retractDescriptions() {
 // fillUnsetKeys sets those keys of a description that are unset and that the configuration can use. The section is "",
 // or a pool's key prefix such as "cluster.decode.".
 func (c *Config) fillUnsetKeys(description *serverDescription, section string) {
+	if section == "" {
+		c.serverSync().yieldAssumedVersion(description)
+	}
 	leaves := (&Base{c}).Leaves()
 
 	// A run.json does not say which default values the user chose, so treat its engine and layout as set.

@@ -155,11 +155,12 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 
 	// A setting that equals the default of the user's engine version needs no new flag in the files.
 	atDefault := e.scope.AtEngineDefault(e.best, i)
-	if utilization, differs := servercmd.EarlierMemoryUtilization(pool.Engine.Backend, userPool.Command().Version); differs &&
+	version := cmp.Or(userPool.Command().Version, pool.Facts.Version)
+	if utilization, differs := servercmd.EarlierMemoryUtilization(pool.Engine.Backend, version); differs &&
 		string(settings[utilization.Key]) == utilization.Value {
 		atDefault = append(atDefault, utilization.Key)
 	}
-	if caching, isOff := servercmd.EarlierCaching(pool.Engine.Backend, userPool.Command().Version, model); isOff &&
+	if caching, isOff := servercmd.EarlierCaching(pool.Engine.Backend, version, model); isOff &&
 		!pool.Engine.EnablePrefixCaching {
 		atDefault = append(atDefault, caching.Key)
 	}

@@ -42,6 +42,7 @@ var dynamoFrontend = &routerProgram{
 		"router-replica-sync":         false,
 		"router-track-output-blocks":  false,
 		"router-reset-states":         false,
+		"router-conditional-disagg":   false,
 		"load-aware":                  false,
 		"enforce-disagg":              false,
 		"use-remote-indexer":          false,

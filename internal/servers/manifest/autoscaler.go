@@ -68,9 +68,13 @@ var errOtherAutoscaler = errors.New("only a HorizontalPodAutoscaler or a ScaledO
 // ErrKServeAutoscaler is the reason for an autoscaler in the fields of an InferenceService.
 var ErrKServeAutoscaler = errors.New("KServe generates that autoscaler")
 
+var errKServeResetsReplicas = errors.New("KServe resets its Deployment to the replicas that the LLMInferenceService states")
+
 func (w *workload) findAutoscaler() *Autoscaler {
 	target := w.replicaOwner.object
-	scalers := lists.Filter(target.allObjects.objects, func(o *manifestObject) bool { return o.isAutoscalerOf(target) })
+	scalers := lists.Filter(target.allObjects.objects, func(o *manifestObject) bool {
+		return o.namesAsTarget(target) || o.scalesKServePool(w.leader().llmPool())
+	})
 	target.dependencies = append(target.dependencies, scalers...)
 	if scalers == nil {
 		return w.leader().builtInAutoscaler()
@@ -89,10 +93,16 @@ func (w *workload) findAutoscaler() *Autoscaler {
 		autoscaler.maxReplicas = cmp.Or(spec.get("maxReplicaCount").asCount(), defaultMax)
 	}
 
-	switch countsServers := w.serversPerReplica == 1 && w.podsPerServer() == 1 && !w.hasNestedReplicas(); {
+	kservePool := w.leader().llmPool()
+	scalesKServePool := scaler.scalesKServePool(kservePool)
+	countsServers := w.serversPerReplica == 1 && w.podsPerServer() == 1 && (scalesKServePool || !w.hasNestedReplicas())
+
+	switch {
 	case !countsServers:
 		return &Autoscaler{At: autoscaler.At, NotModelled: errors.New("its replicas are not single servers")}
-	case len(scalers) > 1:
+	case scalesKServePool && w.replicaCounts != nil: // see PreserveDeploymentReplicas in KServe's llmisvc/workload.go
+		return &Autoscaler{At: autoscaler.At, NotModelled: errKServeResetsReplicas}
+	case len(scalers) > 1, scalesKServePool && kservePool.get("scaling").exists():
 		autoscaler.NotModelled = errors.New("the files have several for these servers")
 	case scaler.kind != hpaKind && scaler.kind != kedaKind:
 		autoscaler.NotModelled = errOtherAutoscaler
@@ -107,11 +117,46 @@ func (w *workload) hasNestedReplicas() bool {
 	return w.replicaOwner.parent != nil && w.replicaOwner.parent.parent != nil
 }
 
-// isAutoscalerOf reports whether the object scales target. An autoscaler whose owner is in the files does not count,
-// such as the HorizontalPodAutoscaler that KEDA creates for a ScaledObject.
+// isAutoscalerOf reports whether the object scales target, or a Deployment that KServe makes of target.
 func (o *manifestObject) isAutoscalerOf(target *manifestObject) bool {
+	scalesPrefill := target.get("spec", "prefill").exists() && o.scalesKServeDeployment(target, "prefill")
+	return o.namesAsTarget(target) || o.scalesKServeDeployment(target, "spec") || scalesPrefill
+}
+
+// scaleTargetRef returns the field that names what the object scales. An autoscaler whose owner is in the files has
+// none, such as the HorizontalPodAutoscaler that KEDA creates for a ScaledObject.
+func (o *manifestObject) scaleTargetRef() yamlNode {
 	ref := o.get("spec", "scaleTargetRef")
-	if _, owned := o.ownerRef(); owned || !ref.exists() || ref.get("name").text() != target.name {
+	if _, owned := o.ownerRef(); owned {
+		return yamlNode{}
+	}
+	return ref
+}
+
+// scalesKServePool reports whether the object scales the Deployment of a pool of an LLMInferenceService, which may be nil.
+func (o *manifestObject) scalesKServePool(pool *nestedMapping) bool {
+	return pool != nil && o.scalesKServeDeployment(pool.object, pool.key)
+}
+
+// deploymentSuffixByPool has what KServe appends to a service's name for the Deployment of each pool, by the pool's key
+// (llmisvc/workload_single_node.go).
+var deploymentSuffixByPool = map[string]string{"spec": "-kserve", "prefill": "-kserve-prefill"}
+
+func (o *manifestObject) scalesKServeDeployment(service *manifestObject, poolKey string) bool {
+	if service.kind != llmServiceKind {
+		return false
+	}
+
+	ref := o.scaleTargetRef()
+	return ref.get("name").text() == service.name+deploymentSuffixByPool[poolKey] &&
+		cmp.Or(ref.get("kind").text(), "Deployment") == "Deployment" &&
+		o.mayShareNamespace(service)
+}
+
+// namesAsTarget reports whether the object's scaleTargetRef is target itself.
+func (o *manifestObject) namesAsTarget(target *manifestObject) bool {
+	ref := o.scaleTargetRef()
+	if !ref.exists() || ref.get("name").text() != target.name {
 		return false
 	}
 

@@ -55,6 +55,9 @@ type Site struct {
 	Autoscaler *Autoscaler // nil unless Autoscaled
 	// Fraction names the setting that gives each server less than a whole GPU, or is "".
 	Fraction string
+	// PresetVersion is the version of vLLM in the image that KServe gives servers without one, or "". Other releases of
+	// KServe have other images.
+	PresetVersion string
 	// Notes holds sentences on what was assumed.
 	Notes []string
 
@@ -150,11 +153,18 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	}
 	errNotOneFleet := usererr.New("the files hold %d servers that do not form one fleet", len(workloads)).
 		Remedy("Choose one with --workload NAME: %s.", listServers(leaders))
-	if differInLengthRange(workloads) {
+	dividesPrefill := differInLengthRange(workloads, servercmd.Prefill)
+	switch {
+	case dividesPrefill != differInLengthRange(workloads, servercmd.Decode):
+		errNotOneFleet = errNotOneFleet.Remedy(
+			"Their labels %s divide only the prefill or only the decode servers by prompt length, and such pools are not modelled. "+
+				`If those servers are equal, simulate them as one pool with a router of your own in Python: see "reprise help manual extend".`,
+			LengthRangeLabel)
+	case dividesPrefill, differInLengthRange(workloads, ""):
 		errNotOneFleet = errNotOneFleet.Remedy(
 			"Their labels %s divide the prompts by length: to simulate them together, describe each as one of cluster.buckets.",
 			LengthRangeLabel)
-	} else {
+	default:
 		errNotOneFleet = errNotOneFleet.Remedy("If several are equal, also give their number with --instances.")
 	}
 
@@ -192,17 +202,15 @@ func (d *Deployment) findPools(workloads []*workload) error {
 // LengthRangeLabel is the label of a pod from which llm-d's plugin context-length-aware reads the pod's prompt lengths.
 const LengthRangeLabel = "llm-d.ai/context-length-range"
 
-// differInLengthRange reports whether two workloads of one role have different values of [LengthRangeLabel].
-func differInLengthRange(workloads []*workload) bool {
-	rangeByRole := map[string]string{}
+// differInLengthRange reports whether two workloads of a role have different values of [LengthRangeLabel].
+func differInLengthRange(workloads []*workload, role string) bool {
+	var ranges []string
 	for _, w := range workloads {
-		lengths := w.leader().getNearest("metadata", "labels", LengthRangeLabel).text()
-		if earlier, isSeen := rangeByRole[w.role]; isSeen && earlier != lengths {
-			return true
+		if w.role == role {
+			ranges = lists.AppendMissing(ranges, w.leader().getNearest("metadata", "labels", LengthRangeLabel).text())
 		}
-		rangeByRole[w.role] = lengths
 	}
-	return false
+	return len(ranges) > 1
 }
 
 // formsOneFleet reports whether the workloads of a site are equal, and the router lists as many servers as the pool
@@ -210,11 +218,8 @@ func differInLengthRange(workloads []*workload) bool {
 func (d *Deployment) formsOneFleet(site *Site, pool servercmd.Pool) bool {
 	workloads := site.workloads
 	describe := func(w *workload) string {
-		return fmt.Sprint(
-			w.command().Signature(),
-			w.leader().selectedGPU().gpu,
-			servercmd.ImageVersion(w.command().Engine(), w.leader().image),
-		)
+		version, _ := w.leader().engineVersion()
+		return fmt.Sprint(w.command().Signature(), w.leader().selectedGPU().gpu, version)
 	}
 	equal := !slices.ContainsFunc(workloads, func(w *workload) bool {
 		return describe(w) != describe(workloads[0])
@@ -231,9 +236,14 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	first := workloads[0]
 	leader := first.leader()
 	site := &Site{workloads: workloads, selectedGPU: leader.selectedGPU()}
-	first.command().Version = servercmd.ImageVersion(first.command().Engine(), leader.image)
 	site.GPU = site.selectedGPU.gpu
 	site.GPUsPerPod, site.Pods = first.podLayout()
+
+	if version, isAssumed := leader.engineVersion(); isAssumed {
+		site.PresetVersion = version
+	} else {
+		first.command().Version = version
+	}
 
 	pool := servercmd.Pool{Role: first.role}
 	for _, w := range workloads {

@@ -164,6 +164,9 @@ func (o *manifestObject) unreadLLMFields() (names []string) {
 		return nil
 	}
 
+	if runtime := o.get("spec", "runtime").text(); runtime != "" {
+		names = append(names, "the runtime "+displayName(runtime))
+	}
 	if o.get("spec", "model", "lora").exists() {
 		names = append(names, "model.lora")
 	}

@@ -149,7 +149,7 @@ func (o *manifestObject) checkPresets() error {
 			return o.doc.errorAt(name.offset(), err)
 		}
 	}
-	return nil
+	return o.checkRuntime()
 }
 
 // checkPreset accepts one of KServe's presets, or one in the files that sets only the router.

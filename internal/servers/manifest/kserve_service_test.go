@@ -85,11 +85,12 @@ func TestEachPoolOfKServeHasItsOwnCounts(t *testing.T) {
 
 func TestFieldsThatMayNotReachKServesServersAreNamed(t *testing.T) {
 	for fields, want := range map[string]string{
-		"parallelism: {tensor: 2}":                                                 "TP2*before 0.20*--tensor-parallel-size 2",
-		"parallelism: {tensor: 1, pipeline: 1, expert: false}":                     "",
-		"parallelism: {tensor: 2}, " + mainWith("-tp 2", ""):                       "",
-		"parallelism: {tensor: 4}, " + mainWith("-tp 2", ""):                       "does not apply parallelism.tensor",
-		"parallelism: {pipeline: 2}":                                               "does not apply parallelism.pipeline",
+		"parallelism: {tensor: 2}":                             "TP2*before 0.20*--tensor-parallel-size 2",
+		"parallelism: {tensor: 1, pipeline: 1, expert: false}": "",
+		"parallelism: {tensor: 2}, " + mainWith("-tp 2", ""):   "",
+		"parallelism: {tensor: 4}, " + mainWith("-tp 2", ""):   "does not apply parallelism.tensor",
+		"runtime: ours":              "not read*the runtime ours",
+		"parallelism: {pipeline: 2}": "does not apply parallelism.pipeline",
 		"parallelism: {pipeline: 2}, " + mainWith("-pp 2", ""):                     "",
 		"parallelism: {expert: true}":                                              "does not apply parallelism.expert",
 		"parallelism: {expert: true}, " + mainWith("--enable-expert-parallel", ""): "",
@@ -150,6 +151,8 @@ func TestKServesSchedulerIsThePicker(t *testing.T) {
 func TestWhatKServeWouldMergeIsRefused(t *testing.T) {
 	for files, want := range map[string]string{
 		llmServiceOf("worker: {containers: [{name: main}]}"):                       "a.yaml:4*worker pods*kubectl get",
+		llmServiceOf("runtime: kserve-llm-sglang"):                                 "a.yaml:4*runs SGLang*kubectl get",
+		llmServiceOf("baseRefs: [{name: kserve-config-llm-omni-template}]"):        "runs vLLM-Omni",
 		llmServiceOf("prefill: {worker: {}}"):                                      "worker pods",
 		llmServiceOf("baseRefs: [{name: kserve-config-llm-worker-data-parallel}]"): "worker pods",
 		llmServiceOf("baseRefs: [{name: team}]"):                                   "preset team, which is not in the files*kubectl get",
@@ -233,4 +236,70 @@ func TestAnEditOfKServeChangesValuesButAddsNoFlag(t *testing.T) {
 
 	expect.Says(t, "a new flag", err, "lacks --max-num-batched-tokens")
 	expect.Equal(t, "the text", string(edit.Text), "")
+}
+
+func TestAServiceWithoutAnImageHasThatOfKServesPreset(t *testing.T) {
+	const (
+		image     = "template: {containers: [{name: main, image: '%s'}]}"
+		ownScript = "template: {containers: [{name: main, command: [vllm, serve, M]}]}"
+	)
+	preset := presetOf("kserve/v3-kserve-config-llm-template", fmt.Sprintf(image, "vllm/vllm-openai:v0.34.0"))
+
+	for _, c := range []struct{ name, files, stated, assumed string }{
+		{name: "no container", files: llmServiceOf("replicas: 1"), assumed: "0.26.0"},
+		{name: "a command of its own", files: llmServiceOf(ownScript), assumed: "0.26.0"},
+		{name: "llm-d's image", files: llmServiceOf(fmt.Sprintf(image, "ghcr.io/llm-d/llm-d-cuda:v0.8.0")), stated: "0.23.0"},
+		{name: "another image", files: llmServiceOf(fmt.Sprintf(image, "ours:1"))},
+		{name: "the preset in the files", files: llmServiceOf("replicas: 1") + preset, stated: "0.34.0"},
+		{name: "a preset that is not read", files: llmServiceOf("baseRefs: [{name: team}], " + ownScript)},
+	} {
+		d := readManifest(t, c.files)
+
+		expect.Equal(t, c.name+": stated", d.Pools[0].Command().Version, c.stated)
+		expect.Equal(t, c.name+": assumed", d.Sites[0].PresetVersion, c.assumed)
+	}
+}
+
+func TestAServiceWithoutWorkersHasOnlyTheGPUsOfOnePod(t *testing.T) {
+	const container = "template: {containers: [{name: main, resources: {limits: {nvidia.com/gpu: 1}}, command: [%s]}]}"
+	for fields, want := range map[string]string{
+		"parallelism: {tensor: 2}, " + fmt.Sprintf(container, ""):           "needs 2 GPUs, and its container has 1",
+		"parallelism: {tensor: 1}, " + fmt.Sprintf(container, ""):           "",
+		"worker: {}, " + fmt.Sprintf(container, "vllm, serve, M, -tp, '2'"): "",
+	} {
+		expect.Says(t, fields, readManifest(t, llmServiceOf(fields)).Sites[0].Refusal(), want)
+	}
+}
+
+func TestAnAutoscalerReachesAPoolByTheNameOfItsDeployment(t *testing.T) {
+	const trigger = "triggers: [{type: prometheus, metadata: {query: 'sum(vllm:num_requests_running)', threshold: '10'}}]"
+	for _, c := range []struct{ fields, scaler, target, want string }{
+		{fields: "router: {}", scaler: "prod/a", target: "name: chat-kserve", want: "scaled"},
+		{fields: "prefill: {}", scaler: "prod/a", target: "name: chat-kserve, kind: Deployment", want: "fixed scaled"},
+		{fields: "replicas: 2, prefill: {}", scaler: "prod/a", target: "name: chat-kserve-prefill", want: "scaled fixed"},
+		{fields: "replicas: 2", scaler: "prod/a", target: "name: chat-kserve", want: errKServeResetsReplicas.Error()},
+		{fields: "router: {}", scaler: "prod/a", target: "name: chat-kserve-prefill", want: "fixed lost"},
+		{fields: "router: {}", scaler: "prod/a", target: "name: chat-kserve, kind: StatefulSet", want: "fixed lost"},
+		{fields: "router: {}", scaler: "test/a", target: "name: chat-kserve", want: "fixed lost"},
+	} {
+		scaler := document(kedaKind, c.scaler, "spec: {scaleTargetRef: {"+c.target+"}, minReplicaCount: 3, "+trigger+"}")
+
+		d := readManifest(t, llmServiceOf(c.fields)+scaler)
+
+		var states []string
+		for _, site := range d.Sites {
+			switch {
+			case !site.Autoscaled:
+				states = append(states, "fixed")
+			case site.Autoscaler.NotModelled != nil:
+				states = append(states, site.Autoscaler.NotModelled.Error())
+			default:
+				states = append(states, "scaled")
+			}
+		}
+		if d.LostAutoscalers != nil {
+			states = append(states, "lost")
+		}
+		expect.Equal(t, c, strings.Join(states, " "), c.want)
+	}
 }

@@ -38,6 +38,8 @@ type Picker struct {
 	IsKServeDefault bool
 	// SkipsPrefill completes "The picker sends no request to the prefill pool, because", or is "".
 	SkipsPrefill string
+	// SkipsSomePrefills reports that the picker decides for each request whether it goes to the prefill pool.
+	SkipsSomePrefills bool
 
 	hasConfig             bool // At is a configuration that was read
 	hasHeadroom           bool

@@ -88,7 +88,7 @@ func translatePicker(root yamlNode, roles []string, addsNoFilter bool) (*Picker,
 	}
 
 	if slices.Contains(roles, servercmd.Prefill) {
-		r.SkipsPrefill = r.whyPrefillIsSkipped()
+		r.readPrefillDecider()
 	}
 	r.LeftOut = slices.Compact(slices.Sorted(slices.Values(r.LeftOut)))
 	return &r.Picker, nil
@@ -270,11 +270,8 @@ func (r *pickerReader) nameWhatIsLeftOut(plugin *pickerPlugin, isDisaggregated b
 			}
 		}
 
-	// These decide whether a request is disaggregated at all.
-	case plugin.pluginType == "pd-profile-handler":
-		if isDisaggregated && plugin.parameters["threshold"].quantity() > 0 {
-			r.leaveOut("threshold of " + plugin.pluginType)
-		}
+	// These decide whether a request is disaggregated at all; see [pickerReader.readPrefillDecider].
+	case plugin.pluginType == "pd-profile-handler", plugin.pluginType == prefixDecider:
 	case strings.HasSuffix(plugin.pluginType, "-decider") && !isDisaggregated:
 
 	case !plugin.isListed && !plugin.isInert() && !schedulingPlugin.MatchString(plugin.pluginType):

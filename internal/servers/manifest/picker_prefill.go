@@ -7,10 +7,10 @@ import (
 
 const prefixDecider = "prefix-based-pd-decider"
 
-// whyPrefillIsSkipped says why the configuration sends no request to a prefill pool, or returns "". It follows
+// readPrefillDecider finds out whether the configuration keeps all or some requests from a prefill pool. It follows
 // pickDecodeFirst and computeNeedsRemotePrefill in the package profilehandler/disagg of llm-d-router 1.0. Versions up
 // to 0.10 also have pd-profile-handler, and the older names of the parameter for the decider.
-func (r *pickerReader) whyPrefillIsSkipped() string {
+func (r *pickerReader) readPrefillDecider() {
 	for _, handler := range r.plugins {
 		deciderName := cmp.Or(
 			handler.parameters["deciders"].get("prefill").text(),
@@ -22,17 +22,23 @@ func (r *pickerReader) whyPrefillIsSkipped() string {
 		switch {
 		case handler.pluginType == "pd-profile-handler":
 			deciderName = cmp.Or(deciderName, prefixDecider)
+			r.SkipsSomePrefills = handler.parameters["threshold"].quantity() > 0
 		case handler.pluginType != "disagg-profile-handler", beginsWithPrefill:
 			continue
 		case deciderName == "":
-			return "its disagg-profile-handler names no decider under deciders.prefill"
+			r.SkipsPrefill = "its disagg-profile-handler names no decider under deciders.prefill"
+			return
 		}
 
-		if decider := r.pluginByName[deciderName]; decider != nil && decider.isTurnedOff() {
-			return "its " + prefixDecider + " has no nonCachedTokens above 0"
+		switch decider := r.pluginByName[deciderName]; {
+		case decider == nil:
+		case decider.isTurnedOff():
+			r.SkipsPrefill = "its " + prefixDecider + " has no nonCachedTokens above 0"
+			return
+		case !strings.HasPrefix(decider.pluginType, "always-"):
+			r.SkipsSomePrefills = true
 		}
 	}
-	return ""
 }
 
 // isTurnedOff reports whether the plugin is a decider whose nonCachedTokens is 0, which is also the default.

@@ -103,10 +103,10 @@ schedulingProfiles: [{name: prefill}, {name: decode, plugins: [{pluginRef: queue
 		want: "queue=1; without the profile prefill",
 	},
 	{
-		name:   "conditional disaggregation",
+		name:   "conditional disaggregation, which has a note of its own",
 		config: `plugins: [{type: prefix-based-pd-decider}, {type: pd-profile-handler, parameters: {threshold: 5}}]`,
 		isPair: true,
-		want:   " | ; without prefix-based-pd-decider, threshold of pd-profile-handler",
+		want:   " | ",
 	},
 	{
 		name: "a capacity of 100 blocks of 256 tokens, and a limit of 8 such blocks",
@@ -375,4 +375,39 @@ func FuzzPicker(f *testing.F) {
 			expect.NoError(t, router.Validate())
 		}
 	})
+}
+
+func TestAPickerThatDecidesForEachRequestIsConditional(t *testing.T) {
+	const handler = "{type: disagg-profile-handler, parameters: {deciders: {prefill: %s}}}, " +
+		"{type: always-disagg-pd-decider, name: always}, " +
+		"{type: prefix-based-pd-decider, name: prefix, parameters: {nonCachedTokens: 16}}"
+
+	for plugins, want := range map[string]bool{
+		fmt.Sprintf(handler, "prefix"):                           true,
+		fmt.Sprintf(handler, "always"):                           false,
+		"{type: pd-profile-handler, parameters: {threshold: 5}}": true,
+		"{type: pd-profile-handler, parameters: {threshold: 0}}": false,
+	} {
+		config := pickerConfigMap("a.yaml", "plugins: ["+plugins+"]")
+
+		expect.Equal(t, plugins, readWithPicker(t, pickedPair+config).Picker.SkipsSomePrefills, want)
+		expect.Equal(t, "without a prefill pool", readWithPicker(t, pickedServer+config).Picker.SkipsSomePrefills, false)
+	}
+}
+
+func TestBucketsAreAdvisedOnlyIfBothPoolsAreDividedByLength(t *testing.T) {
+	pod := func(name, role, lengths string) string {
+		return fmt.Sprintf("---\nkind: Pod\nmetadata: {name: %s, labels: {%s: %s}}\n"+
+			"command: [sglang, serve, --model-path, M, --disaggregation-mode, %s]\n", name, LengthRangeLabel, lengths, role)
+	}
+	prefills := pod("a", "prefill", "0-1000") + pod("b", "prefill", "1001-9000")
+
+	for decodes, want := range map[string]string{
+		pod("c", "decode", "0-9000"):                                   "not modelled*Python",
+		pod("c", "decode", "0-1000") + pod("d", "decode", "1001-9000"): "cluster.buckets",
+	} {
+		_, err := Read([]File{{"a.yaml", []byte(prefills + decodes)}}, "")
+
+		expect.Says(t, decodes, err, want)
+	}
 }

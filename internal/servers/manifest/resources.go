@@ -147,9 +147,10 @@ func (e *editor) addQuotaSteps() {
 func (s *Site) Refusal() string {
 	w := s.workloads[0]
 	c := w.command()
+	hasOnePod := w.leader().isStandalone() || w.leader().isInKServeDeployment()
 	if s.GPUsPerPod == 0 ||
 		c.GPUs() <= s.GPUsPerPod ||
-		!w.leader().isStandalone() ||
+		!hasOnePod ||
 		w.hasSeparateWorkers ||
 		c.Gaps() != nil ||
 		c.JoinsNodes() {

@@ -16,10 +16,26 @@ var releaseImages = map[string]*lazyregexp.Regexp{
 	"sglang": lazyregexp.New(`(?:^|/)lmsysorg/sglang:v?(\d{1,4}\.\d{1,4}(?:\.\d{1,4})?)`),
 }
 
+// llmdImage captures the release of llm-d's image for NVIDIA GPUs.
+var llmdImage = lazyregexp.New(`(?:^|/)llm-d-cuda:v?(\d+\.\d+)(?:\.\d+)?(?:@|$)`)
+
+// vllmByLLMDRelease has the vLLM of each release of llm-d, from VLLM_COMMIT_SHA in its folder docker.
+var vllmByLLMDRelease = map[string]string{
+	"0.6":  "0.17.1",
+	"0.7":  "0.19.1",
+	"0.8":  "0.23.0",
+	"0.9":  "0.26.0",
+	"0.10": "0.30.0",
+	"1.0":  "0.30.0",
+}
+
 // ImageVersion returns the version of an engine in a container image, or "".
 func ImageVersion(engine, image string) string {
 	if pattern := releaseImages[engine]; pattern != nil && pattern.MatchString(image) {
 		return pattern.FindStringSubmatch(image)[1]
+	}
+	if match := llmdImage.FindStringSubmatch(image); match != nil && engine == "vllm" {
+		return vllmByLLMDRelease[match[1]]
 	}
 	return ""
 }

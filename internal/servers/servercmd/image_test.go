@@ -20,12 +20,19 @@ func TestTheImageOfADockerLineIsItsFirstWordOutsideOptions(t *testing.T) {
 	}
 }
 
-func TestOnlyTheEnginesOwnImageGivesItsVersion(t *testing.T) {
+func TestOnlyTheImagesOfTheEngineAndOfLLMDGiveAVersion(t *testing.T) {
 	for image, want := range map[string]string{
 		"mirror.example/vllm/vllm-openai:v0.14.0": "0.14.0",
 		"vllm-openai:v0.14.0":                     "0.14.0",
 		"vllm-openai:1.0":                         "",
 		"lmcache/vllm-openai:v0.3.9":              "",
+
+		"ghcr.io/llm-d/llm-d-cuda:v0.8.1":           "0.23.0",
+		"ghcr.io/llm-d/llm-d-cuda:v0.9.0@sha256:ab": "0.26.0",
+		"ghcr.io/llm-d/llm-d-cuda:v0.10.0":          "0.30.0",
+		"ghcr.io/llm-d/llm-d-cuda:v1.1.0":           "",
+		"ghcr.io/llm-d/llm-d-cuda:v0.9.0-rc.1":      "",
+		"ghcr.io/llm-d/llm-d-cuda-dev:v0.9.0":       "",
 	} {
 		if got := ImageVersion("vllm", image); got != want {
 			t.Errorf("%s: %q: want %q", image, got, want)

@@ -1,0 +1,124 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/simulate"
+	"github.com/reprise-sim/reprise/internal/simulate/deploy"
+	"github.com/reprise-sim/reprise/internal/simulate/engine"
+)
+
+// If neither an image nor a log gives the engine's version, the run assumes one. The note that says so is under
+// [rulesKey].
+
+// assumeVersion notes what the run assumes for a pool whose source, an image or a log, gives no version. It returns the
+// version of KServe's preset if that applies. Otherwise it returns "", and the pool has the stated rules, or those of a
+// correction, or else the newest.
+func (r *fleetReader) assumeVersion(poolIndex int, source string) (version string) {
+	const format = "The %s does not give the version of %s, so the run assumes the rules and defaults of %s%s."
+	backend := r.fleet.Pools[poolIndex].Command().Engine()
+	card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency)
+
+	switch {
+	case r.finalConfig.isSet(rulesKey):
+	case card != nil && card.Server != nil && card.Deployment.Backend == backend:
+		r.addRoutineNote("", format, source, backend, card.Deployment.Rules+" for the measured model", versionAdvice.Tail())
+	case r.presetVersions[poolIndex] != "":
+		r.assumedVersion = r.presetVersions[poolIndex]
+		rules, _ := rulesFor(backend, r.assumedVersion)
+		r.addRoutineNote(rulesKey,
+			"The LLMInferenceService names no image, so the run assumes vLLM %s, as in KServe 0.21, and follows the rules of %s%s.",
+			r.assumedVersion, rules, imageAdvice.Tail())
+		return r.assumedVersion
+	default:
+		newestRules, _ := rulesFor(backend, "9999.0")
+		r.addRoutineNote(rulesKey, format, source, backend, newestRules, versionAdvice.Tail())
+	}
+	return ""
+}
+
+// noteEarlierCaching says that an old version turns prefix caching off. That is a caution if the version is a guess.
+func (r *fleetReader) noteEarlierCaching(isAssumed bool) {
+	const fact = "Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28"
+	if isAssumed {
+		r.addNote(tunable.PrefixCaching, fact+", because the run assumes vLLM %s for an LLMInferenceService without an image%s.",
+			r.assumedVersion, imageAdvice.Tail())
+	} else {
+		r.addRoutineNote(tunable.PrefixCaching, fact+".")
+	}
+}
+
+// yieldAssumedVersion takes back the version of KServe's preset, with its keys and notes, if a description of the
+// servers has their version.
+func (s serverKeySync) yieldAssumedVersion(description *serverDescription) {
+	if !s.hasAssumedVersion || description.servers.Version == "" {
+		return
+	}
+
+	record := *s.commandRecord
+	record.Notes = maps.Clone(record.Notes)
+
+	// Only the keys that follow from the version have a note under their name.
+	followsFromVersion := func(key string) bool {
+		common := toCommonKey(key)
+		return (common == rulesKey || common == tunable.PrefixCaching) && record.Notes[common] != nil
+	}
+	for _, key := range record.Keys {
+		if followsFromVersion(key) && !s.isOverridden(key) {
+			s.config.unsetKey(key)
+		}
+	}
+	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), followsFromVersion)
+	delete(record.Notes, rulesKey)
+	delete(record.Notes, tunable.PrefixCaching)
+
+	s.commandRecord = &record
+	s.Version = ""
+	s.hasAssumedVersion = false
+}
+
+// describeStartByVersion returns a sentence if the engine's version decides whether the servers start, and otherwise "".
+func (c *Config) describeStartByVersion() string {
+	starts := !slices.ContainsFunc(c.planWithoutFindings().Pools, func(p simulate.Pool) bool {
+		return p.Refusals() != nil
+	})
+
+	retry := c.retrier()
+	var oppositeRules []string
+	for _, rules := range versionedRules(c.Engine.Backend) {
+		if rules == c.Engine.Rules {
+			continue
+		}
+
+		// An error other than a shortage of memory says only that Reprise lacks a setting for those rules.
+		pools, err := retry(map[string]any{rulesKey: rules})
+		isRefused := slices.ContainsFunc(pools, func(p deploy.RetriedPool) bool {
+			return p.Shortage != nil || (err == nil && p.Refusals() != nil)
+		})
+		if (starts && isRefused) || (!starts && !isRefused && err == nil) {
+			oppositeRules = append(oppositeRules, rules)
+		}
+	}
+
+	if oppositeRules == nil {
+		return ""
+	}
+	return fmt.Sprintf("Under the rules of %s, the server would %sstart.",
+		strings.Join(oppositeRules, " or "), textIf(starts, "not "))
+}
+
+// versionedRules lists the rules for the versions of an engine, from the newest.
+func versionedRules(backend string) (names []string) {
+	for _, b := range engine.Builders() {
+		for _, set := range b.RuleSets {
+			if b.Backend == backend && strings.HasPrefix(set.Name, backend+"-") {
+				names = append(names, set.Name)
+			}
+		}
+	}
+	return names
+}
