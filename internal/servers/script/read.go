@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"mvdan.cc/sh/v3/syntax"
 
@@ -186,7 +187,7 @@ func (in *interpreter) readScript(text Word, arguments []Word) {
 		in.err = err
 	}
 	in.withFrame(text, arguments, func() {
-		file, err := syntax.NewParser().Parse(strings.NewReader(text.text), "")
+		file, err := syntax.NewParser().Parse(strings.NewReader(maskInvalidBytes(text.text)), "")
 		if err != nil {
 			where, _ := errors.AsType[syntax.ParseError](err)
 			offset := int(where.Pos.Offset())
@@ -195,6 +196,18 @@ func (in *interpreter) readScript(text Word, arguments []Word) {
 		}
 		in.readStatements(file.Stmts)
 	})
+}
+
+// maskInvalidBytes replaces each byte that is not UTF-8, and keeps all offsets. The parser refuses such bytes, but a shell
+// does not, and a comment that was saved as Windows-1252 has them.
+func maskInvalidBytes(text string) string {
+	masked := []byte(text)
+	for i, r := range text {
+		if r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)) {
+			masked[i] = '_'
+		}
+	}
+	return string(masked)
 }
 
 func (in *interpreter) readStatements(list []*syntax.Stmt) {

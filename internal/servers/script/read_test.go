@@ -207,3 +207,9 @@ func TestASyntaxErrorNamesItsPlace(t *testing.T) {
 		t.Errorf("%#v: want a syntax error at the open quote", err)
 	}
 }
+
+func TestACommentMayHaveAnotherEncoding(t *testing.T) {
+	if got := showCalls(mustRead(t, "# Gr\xfc\xdfe \ufffd\nvllm serve m")); got != "vllm|serve|m" {
+		t.Errorf("got the calls %q", got)
+	}
+}
