@@ -102,3 +102,11 @@ func (c *Config) HasDefaultSize() bool {
 	isSingleServer := len(pools) == 1 && pools[0].numInstances == 1 && pools[0].Cluster.Scaling.Policy == fleet.None
 	return isSingleServer && c.Cluster.Buckets == nil && !pools[0].isSet(tunable.Instances)
 }
+
+// ReplicasPerServer returns the number of instances that the user's server command starts, which is at least 1.
+func (b *Base) ReplicasPerServer() int {
+	if record := b.config.userServers.commandRecord; record != nil {
+		return max(1, record.Replicas)
+	}
+	return 1
+}

@@ -50,12 +50,13 @@ type tunablePool struct {
 	// section is the configuration section that holds this pool's own keys.
 	section string
 
-	missFraction  float64 // the fraction of the misses that were delayed in this pool
-	peakInstances int
-	heldBack      bool // the run has the cause held_back
-	missesAlone   bool // the run has the cause alone
-	limitsGaps    bool // the SLO limits single gaps
-	lengthsOnly   bool // the trace has no shared prefixes
+	missFraction      float64 // the fraction of the misses that were delayed in this pool
+	peakInstances     int
+	replicasPerServer int  // a server with data-parallel replicas is that many instances
+	heldBack          bool // the run has the cause held_back
+	missesAlone       bool // the run has the cause alone
+	limitsGaps        bool // the SLO limits single gaps
+	lengthsOnly       bool // the trace has no shared prefixes
 
 	missesOnlyDecoding    bool // see [Diagnosis.missesOnlyDecoding]
 	mayBeInLockStep       bool // see [diagnoser.mayBeInLockStep]
@@ -86,6 +87,8 @@ func (d *diagnoser) pools() (pools []*tunablePool) {
 		p.missesAlone = d.Has(misses.Alone)
 		p.missesOnlyDecoding = d.missesOnlyDecoding()
 		p.mayBeInLockStep = d.mayBeInLockStep()
+
+		p.replicasPerServer = d.runPoint.Base.ReplicasPerServer()
 
 		base, policyKey := d.runPoint.Base, p.scopedKey("cluster.scaling.policy")
 		p.hasDeployedAutoscaler = p.isAutoscaled() && base.Mentions(policyKey) && !base.Fixes(policyKey)
@@ -344,10 +347,12 @@ func (p *tunablePool) tpCandidates() (list []candidate) {
 
 func quarterMore(n int) int { return n + (n+3)/4 }
 
-// sizeCandidates tries a quarter more instances, rounded up, and twice as many. For an autoscaled pool, it counts from
+// sizeCandidates tries a quarter more instances, in whole servers, and twice as many. For an autoscaled pool, it counts from
 // the peak and makes that number the minimum. It also tries the peak itself as the minimum.
 func (p *tunablePool) sizeCandidates() (list []candidate) {
-	counts := slices.Compact([]int{quarterMore(p.peakInstances), 2 * p.peakInstances})
+	serverSize := max(1, p.replicasPerServer)
+	numServers := (quarterMore(p.peakInstances) + serverSize - 1) / serverSize
+	counts := slices.Compact([]int{numServers * serverSize, 2 * p.peakInstances})
 	if p.isAutoscaled() && p.peakInstances > p.Scaling.Min {
 		counts = append(counts, p.peakInstances)
 	}

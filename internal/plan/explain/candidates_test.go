@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/metrics/rundir"
 	"github.com/reprise-sim/reprise/internal/plan/sweep"
 	"github.com/reprise-sim/reprise/internal/results/misses"
+	"github.com/reprise-sim/reprise/internal/simulate"
+	"github.com/reprise-sim/reprise/internal/simulate/fleet"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
@@ -252,4 +254,11 @@ func TestASetupWithoutAnSLOIsAskedWhatLimitsIt(t *testing.T) {
 	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Says(t, "limits", text.String(), "The bottleneck is the speed of a forward pass*--tp 2*+")
 	expect.Same(t, "pairs", len(d.Pairs), 0)
+}
+
+func TestMoreInstancesComeInWholeServers(t *testing.T) {
+	pool := &tunablePool{Pool: &simulate.Pool{}, section: "cluster", peakInstances: 4, replicasPerServer: 2}
+	pool.Scaling.Policy = fleet.None
+
+	expect.Same(t, "sizes", formatCandidates(pool.sizeCandidates()), "num_instances=6 num_instances=8")
 }
