@@ -1,13 +1,11 @@
 package sweep
 
 import (
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
-	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -22,37 +20,86 @@ const ContextKey = "trace.context"
 // own context, so a shorter context would win by its easier requests. All get the shortest context instead, because a
 // user who considers a setup has prompts that fit it. The zero value changes no setup.
 type SharedContexts struct {
-	tokensByMeans map[string]int // by [meansKey]; it lacks the means for which all setups get the same lengths anyway
+	tokensByMeans map[Means]int // lacks the means for which all setups get the same lengths anyway
 }
 
-// ShareContexts finds the contexts that setups share. Setups with other mean lengths are kept apart. A setup that is
-// invalid, as it is if its context cannot hold the means, shortens nothing. Nor does one that states [ContextKey].
-func ShareContexts(setups iter.Seq[*config.Base]) SharedContexts {
-	trafficsByMeans := map[string][]frommeans.Traffic{}
-	for setup := range setups {
-		if !fitsTrafficToContext(setup) {
-			continue
-		}
-		if resolved, err := setup.Resolve(); err == nil {
-			key := meansKey(setup)
-			trafficsByMeans[key] = lists.AppendMissing(trafficsByMeans[key], *resolved.AssumedTraffic())
-		}
+// Means identifies the mean lengths of generated traffic.
+type Means struct {
+	Input, Output float64
+	Images        int
+	ImageSize     string
+}
+
+// OwnTraffic is the generated traffic that a setup would get alone.
+type OwnTraffic struct {
+	Means      Means
+	MeanTokens float64 // of a prompt with its images, and its output
+	Context    int     // that its requests fit, in tokens; 0 for no limit
+	// LongestWithin returns the tokens of the longest prompt and the longest output that are generated for a context.
+	LongestWithin func(contextTokens int) [2]int
+}
+
+// ShareContextsAmong finds the contexts that traffics share. Those with other mean lengths are kept apart.
+func ShareContextsAmong(traffics []OwnTraffic) SharedContexts {
+	trafficsByMeans := map[Means][]OwnTraffic{}
+	for _, traffic := range traffics {
+		trafficsByMeans[traffic.Means] = append(trafficsByMeans[traffic.Means], traffic)
 	}
 
-	shared := SharedContexts{tokensByMeans: map[string]int{}}
-	for key, traffics := range trafficsByMeans {
-		tokens := ShortestContext(traffics)
-		if tokens > 0 && slices.ContainsFunc(traffics, func(t frommeans.Traffic) bool { return shortens(tokens, t) }) {
-			shared.tokensByMeans[key] = tokens
+	shared := SharedContexts{tokensByMeans: map[Means]int{}}
+	for means, group := range trafficsByMeans {
+		tokens := shortestContext(group)
+		if tokens > 0 && slices.ContainsFunc(group, func(t OwnTraffic) bool { return shortens(tokens, t) }) {
+			shared.tokensByMeans[means] = tokens
 		}
 	}
 	return shared
 }
 
-// For returns the value of [ContextKey] for one of the setups, or 0 if the setup stays as it is.
+// ShareContexts is [ShareContextsAmong] for configurations. A setup that is invalid, as it is if its context cannot hold
+// the means, shortens nothing. Nor does one that states [ContextKey].
+func ShareContexts(setups iter.Seq[*config.Base]) SharedContexts {
+	var traffics []OwnTraffic
+	seenByMeans := map[Means][]frommeans.Traffic{}
+	for setup := range setups {
+		if !fitsTrafficToContext(setup) {
+			continue
+		}
+		resolved, err := setup.Resolve()
+		if err != nil {
+			continue
+		}
+
+		means, traffic := meansOf(setup), *resolved.AssumedTraffic()
+		if !slices.Contains(seenByMeans[means], traffic) {
+			seenByMeans[means] = append(seenByMeans[means], traffic)
+			traffics = append(traffics, newOwnTraffic(means, traffic))
+		}
+	}
+	return ShareContextsAmong(traffics)
+}
+
+func newOwnTraffic(means Means, traffic frommeans.Traffic) OwnTraffic {
+	return OwnTraffic{
+		Means:         means,
+		MeanTokens:    traffic.Prompt() + traffic.Output,
+		Context:       traffic.Context,
+		LongestWithin: func(contextTokens int) [2]int { return longestLengths(traffic, contextTokens) },
+	}
+}
+
+// ForTraffic returns the value of [ContextKey] for one of the traffics, or 0 if it stays as it is.
+func (s SharedContexts) ForTraffic(traffic OwnTraffic) (tokens int) {
+	tokens = s.tokensByMeans[traffic.Means]
+	if traffic.Context > 0 && traffic.Context < tokens {
+		return 0
+	}
+	return tokens
+}
+
+// For is [SharedContexts.ForTraffic] for a configuration.
 func (s SharedContexts) For(setup *config.Base) (tokens int) {
-	tokens = s.ofMeans(setup)
-	if tokens == 0 {
+	if s.ofMeans(setup) == 0 {
 		return 0
 	}
 
@@ -61,10 +108,7 @@ func (s SharedContexts) For(setup *config.Base) (tokens int) {
 	if err != nil {
 		return 0
 	}
-	if own := resolved.AssumedTraffic().Context; own > 0 && own < tokens {
-		return 0
-	}
-	return tokens
+	return s.ForTraffic(newOwnTraffic(meansOf(setup), *resolved.AssumedTraffic()))
 }
 
 // ofMeans returns the context that is shared at the mean lengths of a configuration, or 0.
@@ -72,7 +116,7 @@ func (s SharedContexts) ofMeans(b *config.Base) int {
 	if !fitsTrafficToContext(b) {
 		return 0
 	}
-	return s.tokensByMeans[meansKey(b)]
+	return s.tokensByMeans[meansOf(b)]
 }
 
 // Tokens lists the distinct contexts that shorten some setup's lengths, in rising order.
@@ -86,18 +130,22 @@ func fitsTrafficToContext(setup *config.Base) bool {
 	return traffic.Input != nil && traffic.Output != nil && traffic.Context == 0
 }
 
-// meansKey identifies the mean lengths of generated traffic.
-func meansKey(setup *config.Base) string {
+func meansOf(setup *config.Base) Means {
 	traffic := &setup.Written().Trace
-	return fmt.Sprint(*traffic.Input, *traffic.Output, optional.Or(traffic.Images, -1), " ", traffic.ImageSize)
+	return Means{
+		Input:     *traffic.Input,
+		Output:    *traffic.Output,
+		Images:    optional.Or(traffic.Images, -1),
+		ImageSize: string(traffic.ImageSize),
+	}
 }
 
-// ShortestContext returns the shortest of the traffics' contexts that holds the means of all, or 0 if none has a limit.
+// shortestContext returns the shortest of the traffics' contexts that holds the means of all, or 0 if none has a limit.
 // Those means can differ only in the tokens that each model gives an image.
-func ShortestContext(traffics []frommeans.Traffic) (tokens int) {
+func shortestContext(traffics []OwnTraffic) (tokens int) {
 	meanTokens := 0.0
 	for _, t := range traffics {
-		meanTokens = max(meanTokens, t.Prompt()+t.Output)
+		meanTokens = max(meanTokens, t.MeanTokens)
 	}
 
 	for _, t := range traffics {
@@ -109,19 +157,17 @@ func ShortestContext(traffics []frommeans.Traffic) (tokens int) {
 }
 
 // shortens reports whether a traffic has shorter requests within a context than within its own.
-func shortens(contextTokens int, traffic frommeans.Traffic) bool {
+func shortens(contextTokens int, traffic OwnTraffic) bool {
 	if traffic.Context > 0 && traffic.Context <= contextTokens {
 		return false
 	}
-
-	within := traffic
-	within.Context = contextTokens
-	return longestLengths(within) != longestLengths(traffic)
+	return traffic.LongestWithin(contextTokens) != traffic.LongestWithin(traffic.Context)
 }
 
-// longestLengths returns the tokens of the longest prompt and the longest output in a sample of a traffic.
-func longestLengths(traffic frommeans.Traffic) (tokens [2]int32) {
+// longestLengths is [OwnTraffic].LongestWithin by a sample of a traffic.
+func longestLengths(traffic frommeans.Traffic, contextTokens int) (tokens [2]int) {
 	const anySeed = 1
+	traffic.Context = contextTokens
 	sample, err := traffic.Sample(anySeed)
 	if err != nil { // the trial reports it
 		return tokens
@@ -129,8 +175,8 @@ func longestLengths(traffic frommeans.Traffic) (tokens [2]int32) {
 
 	_ = trace.Each(sample, func(task *trace.Task) error { // the sample is in memory
 		for i := range task.Nodes {
-			tokens[0] = max(tokens[0], task.Nodes[i].InputTokens)
-			tokens[1] = max(tokens[1], task.Nodes[i].OutputTokens)
+			tokens[0] = max(tokens[0], int(task.Nodes[i].InputTokens))
+			tokens[1] = max(tokens[1], int(task.Nodes[i].OutputTokens))
 		}
 		return nil
 	})

@@ -266,6 +266,15 @@ func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupRe
 	s.runSetup(ctx, form, setup, update)
 }
 
+// simulateOnFittingLayout decodes the summary of a "reprise simulate" of a setup, on more GPUs if [Server.runSetup] would
+// take those. It leaves summary as it is after an error, which the setup's card shows.
+func (s *Server) simulateOnFittingLayout(ctx context.Context, form *checkedForm, setupLetter string, cmd command, summary any) {
+	err := s.executor.runJSON(ctx, cmd, summary, nil)
+	if cmdErr, ok := errors.AsType[*commandError](err); ok && cmdErr.Shortage != nil && form.leavesLayoutOpen(setupLetter) {
+		_ = s.executor.runJSON(ctx, cmd.withLayout(cmdErr.Shortage.Layout), summary, nil)
+	}
+}
+
 // streamResults runs the command of each setup, and redraws the page after every event. Meanwhile it compares the
 // uploaded engine logs and benchmarks with the setups.
 func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func(domUpdates)) {

@@ -2,7 +2,6 @@ package ui
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -11,49 +10,30 @@ import (
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/plan/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/workload/frommeans"
 )
 
-// generatedRequests describes the requests that a setup would get alone.
-type generatedRequests struct {
-	setupLetter string
-	traffic     frommeans.Traffic // has only its means and its context
-	maxLengths  [2]int            // of a prompt and of an output
-}
-
-// shareContexts sets form.contextBySetup, so that all setups get the same generated requests, as in [sweep.SharedContexts].
-// Only the program may read what describes a server, so a run of one request tells each setup's context.
+// shareContexts sets form.contextBySetup, so that all setups get the same generated requests.
 func (s *Server) shareContexts(ctx context.Context, form *checkedForm) {
 	hasEqualLengths := form.isBatch() && form.get(spreadField) == ""
 	if form.hasLog() || hasEqualLengths || len(form.setupLetters()) == 1 {
 		return
 	}
 
-	requestsByMeans := map[[2]float64][]generatedRequests{}
+	trafficBySetup := map[string]sweep.OwnTraffic{}
 	for _, setupLetter := range form.setupLetters() {
 		if form.statesTrafficContext(setupLetter) {
 			continue
 		}
-		if requests, ok := s.generatedRequestsOf(ctx, form, setupLetter); ok {
-			means := [2]float64{requests.traffic.Input, requests.traffic.Output}
-			requestsByMeans[means] = append(requestsByMeans[means], requests)
+		if traffic, ok := s.ownTrafficOf(ctx, form, setupLetter); ok {
+			trafficBySetup[setupLetter] = traffic
 		}
 	}
 
+	shared := sweep.ShareContextsAmong(slices.Collect(maps.Values(trafficBySetup)))
 	form.contextBySetup = map[string]int{}
-	for _, group := range requestsByMeans {
-		var traffics []frommeans.Traffic
-		for _, requests := range group {
-			traffics = append(traffics, requests.traffic)
-		}
-
-		tokens := sweep.ShortestContext(traffics)
-		differs := func(requests generatedRequests) bool { return requests.maxLengths != group[0].maxLengths }
-		if tokens == 0 || !slices.ContainsFunc(group, differs) {
-			continue
-		}
-		for _, requests := range group {
-			form.contextBySetup[requests.setupLetter] = tokens
+	for setupLetter, traffic := range trafficBySetup {
+		if tokens := shared.ForTraffic(traffic); tokens > 0 {
+			form.contextBySetup[setupLetter] = tokens
 		}
 	}
 }
@@ -66,41 +46,50 @@ func (cf *checkedForm) statesTrafficContext(setupLetter string) bool {
 	})
 }
 
-// generatedRequestsOf runs one request on a setup. ok is false if the setup cannot run, as when its context cannot hold
-// the mean lengths.
-func (s *Server) generatedRequestsOf(
+// ownTrafficOf asks runs of one request for a setup's traffic, since only the program may read what describes a server.
+// ok is false if the setup cannot run, as when its context cannot hold the mean lengths.
+func (s *Server) ownTrafficOf(
 	ctx context.Context, form *checkedForm, setupLetter string,
-) (requests generatedRequests, ok bool) {
+) (traffic sweep.OwnTraffic, ok bool) {
+	assumed, pools := s.generateRequests(ctx, form, setupLetter)
+	if assumed == nil {
+		return traffic, false
+	}
+
+	traffic = sweep.OwnTraffic{
+		Means:      sweep.Means{Input: assumed.Input, Output: assumed.Output, Images: assumed.Images},
+		MeanTokens: assumed.Input + float64(assumed.ImageTokens) + assumed.Output,
+		Context:    s.longestContext(pools),
+	}
+	traffic.LongestWithin = func(contextTokens int) (tokens [2]int) {
+		within := assumed
+		if contextTokens != traffic.Context {
+			within, _ = s.generateRequests(ctx, form, setupLetter, contextArg(contextTokens))
+		}
+		if within == nil { // the setup's card shows the error
+			return tokens
+		}
+		return [2]int{within.InputRange[1], within.OutputRange[1]}
+	}
+	return traffic, true
+}
+
+// generateRequests runs one request on a setup, and returns its traffic and its pools. Both are nil if it cannot run.
+func (s *Server) generateRequests(
+	ctx context.Context, form *checkedForm, setupLetter string, args ...string,
+) (*metrics.Assumed, []metrics.Deployment) {
 	var summary struct {
 		Load        struct{ Assumed *metrics.Assumed }
 		Deployments []metrics.Deployment
 	}
-	run := func(layout *study.Instance) error {
-		cmd := form.serverCommand("simulate", setupLetter, withoutFields(setupFields, priceField)...).withLayout(layout)
-		cmd = form.withRequests(form.withFit(cmd, setupLetter))
-		return s.executor.runJSON(ctx, cmd.withArgs("--rate=1", "--limit=1"), &summary, nil)
-	}
+	cmd := form.serverCommand("simulate", setupLetter, withoutFields(setupFields, priceField)...)
+	cmd = form.withRequests(form.withFit(cmd, setupLetter)).withArgs("--rate=1", "--limit=1").withArgs(args...)
 
-	err := run(nil)
-	if cmdErr, isCmdErr := errors.AsType[*commandError](err); isCmdErr && cmdErr.Shortage != nil && form.leavesLayoutOpen(setupLetter) {
-		err = run(cmdErr.Shortage.Layout)
-	}
-	assumed := summary.Load.Assumed
-	if err != nil || assumed == nil {
-		return requests, false
-	}
-
-	return generatedRequests{
-		setupLetter: setupLetter,
-		traffic: frommeans.Traffic{
-			Input:       assumed.Input,
-			Output:      assumed.Output,
-			ImageTokens: assumed.ImageTokens,
-			Context:     s.longestContext(summary.Deployments),
-		},
-		maxLengths: [2]int{assumed.InputRange[1], assumed.OutputRange[1]},
-	}, true
+	s.simulateOnFittingLayout(ctx, form, setupLetter, cmd, &summary)
+	return summary.Load.Assumed, summary.Deployments
 }
+
+func contextArg(tokens int) string { return settingArg(sweep.ContextKey, strconv.Itoa(tokens)) }
 
 // longestContext returns the context that generated requests fit, or 0 if it is unknown. That is the model's own if
 // Reprise has lowered the limit.
@@ -125,7 +114,7 @@ func (s *Server) longestContext(pools []metrics.Deployment) (longest int) {
 // withSharedContext adds the context that a setup's generated requests must fit, if it shares one.
 func (cf *checkedForm) withSharedContext(cmd command, setupLetter string) command {
 	if tokens := cf.contextBySetup[setupLetter]; tokens > 0 {
-		return cmd.withArgs(settingArg(sweep.ContextKey, strconv.Itoa(tokens)))
+		return cmd.withArgs(contextArg(tokens))
 	}
 	return cmd
 }

@@ -19,6 +19,11 @@ func contextRunner(_ context.Context, args []string, _ io.Reader, stdout, _ io.W
 	if args[0] == "simulate" {
 		stated := flagValue(args, "max-model-len")
 		tokens := toNumber(cmp.Or(stated, "131072"))
+		for _, arg := range args {
+			if shared, ok := strings.CutPrefix(arg, "--set=trace.context="); ok {
+				tokens = toNumber(shared)
+			}
+		}
 		if tokens < 1200 {
 			return errors.New("the context cannot hold the means")
 		}
