@@ -252,6 +252,8 @@ func (k *Ranking) costFigure(s *study.Sweep, contenders []*Trial) Figure {
 		return JobCost
 	case HourlyCost.isPositiveInAll(contenders):
 		return HourlyCost
+	case k.isJobToFinish(s, ran):
+		return k.unpricedJobCost
 	}
 	return GPUs
 }

@@ -31,6 +31,7 @@ type Ranking struct {
 	// VariesSeed says that the differences between the trials are partly chance.
 	VariesSeed bool
 	// Cost is the figure by which setups are cheap: [JobCost], [HourlyCost], or [GPUs] if a passing trial has no price.
+	// Only [OfSetups] may have [GPUHours].
 	Cost Figure
 
 	// Choice is nil if no trial passes.
@@ -46,6 +47,8 @@ type Ranking struct {
 	KneeCosts Order
 	// AgentX orders the trials of the scenario agentx that have a verdict by that benchmark's throughput.
 	AgentX Order
+
+	unpricedJobCost Figure
 }
 
 // Order holds the trials that have a figure, the best first. Equal ones keep the order of their rows.
@@ -73,7 +76,16 @@ func (o Order) Worst() *Trial { return slices.MaxFunc(o.Trials, o.Figure.compare
 
 // Of ranks the trials of a sweep. The records are its rows, with the [Columns].
 func Of(s *study.Sweep, records []study.DetailedRecord) *Ranking {
-	k := &Ranking{}
+	return rankRecords(s, records, GPUs)
+}
+
+// OfSetups is [Of] for setups that each show their cost. Without a price, that of a job is its [GPUHours].
+func OfSetups(s *study.Sweep, records []study.DetailedRecord) *Ranking {
+	return rankRecords(s, records, GPUHours)
+}
+
+func rankRecords(s *study.Sweep, records []study.DetailedRecord, unpricedJobCost Figure) *Ranking {
+	k := &Ranking{unpricedJobCost: unpricedJobCost}
 	for i, r := range records {
 		k.Trials = append(k.Trials, newTrial(s, i, r))
 		k.VariesSeed = k.VariesSeed || k.Trials[i].seed != k.Trials[0].seed

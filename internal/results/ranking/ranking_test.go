@@ -495,3 +495,14 @@ func TestTheClosestTrialMayLackAVerdict(t *testing.T) {
 	expect.Equal(t, "chosen", nameOf(s, k.Chosen()), "")
 	expect.Equal(t, "closest", nameOf(s, k.Closest), "c")
 }
+
+func TestOnlySetupsRankAJobWithoutPricesByItsGPUHours(t *testing.T) {
+	s, ofSweep := rank(burstJob, `
+		setup gpus gpu_hours
+		small 1    3
+		quick 2    2`)
+	records := []study.DetailedRecord{ofSweep.Trials[0].DetailedRecord, ofSweep.Trials[1].DetailedRecord}
+
+	expect.Equal(t, "a sweep", nameOf(s, ofSweep.Chosen()), "small")
+	expect.Equal(t, "setups", nameOf(s, OfSetups(s, records).Chosen()), "quick")
+}

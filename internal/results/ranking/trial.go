@@ -21,6 +21,7 @@ const (
 	GPUs                           // the mean, if the fleet scales
 	HourlyCost                     // in US$
 	JobCost                        // in US$ for the whole run
+	GPUHours                       // for the whole run
 	TokenCost                      // in US$ for a million output tokens
 	Throughput                     // in output tokens per second
 	ThroughputPerGPU               // the same for one GPU
@@ -39,6 +40,7 @@ var columnsByFigure = [numFigures]string{
 	GPUs:             "gpus",
 	HourlyCost:       "usd_per_hour",
 	JobCost:          summarykey.USD,
+	GPUHours:         summarykey.GPUHours,
 	TokenCost:        study.PriceColumn,
 	Throughput:       summarykey.OutputThroughput,
 	ThroughputPerGPU: study.PerGPUColumn,

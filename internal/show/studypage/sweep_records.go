@@ -14,7 +14,7 @@ const hourlyCostColumn = "usd_per_hour"
 
 // sweepRecords returns the rows of a sweep with the metrics that a [SweepView] reads.
 func sweepRecords(s *study.Sweep) []study.DetailedRecord {
-	keys := append(ranking.Columns(s), study.ReuseColumn, study.LongerColumn, summarykey.GPUHours, summarykey.MeanTPOTMs)
+	keys := append(ranking.Columns(s), study.ReuseColumn, study.LongerColumn, summarykey.MeanTPOTMs)
 	for _, c := range slices.Concat(trialColumns(s, nil), tokenColumns()) {
 		keys = append(keys, c.key)
 	}

@@ -24,7 +24,6 @@ type setupChoice struct {
 	best    *setupResult   // nil if none passes
 	passing []*setupResult // in the order of the ranking's trials
 	ranking *ranking.Ranking
-	isJob   bool // the ranking's figure [ranking.GPUs] then holds GPU-hours
 }
 
 // passes reports whether a setup meets the SLO at a speed that no measurement contradicts.
@@ -34,7 +33,7 @@ func (cf *checkedForm) passes(setup *setupResult) bool {
 
 // chooseAmong ranks the setups that pass.
 func (cf *checkedForm) chooseAmong(setups []*setupResult) setupChoice {
-	choice := setupChoice{passing: lists.Filter(setups, cf.passes), isJob: cf.isBatch()}
+	choice := setupChoice{passing: lists.Filter(setups, cf.passes)}
 	if len(choice.passing) == 0 {
 		return choice
 	}
@@ -62,7 +61,7 @@ func (cf *checkedForm) chooseAmong(setups []*setupResult) setupChoice {
 		rows = append(rows, row)
 	}
 
-	choice.ranking = ranking.Of(&sweep, rows)
+	choice.ranking = ranking.OfSetups(&sweep, rows)
 	choice.best = choice.passing[choice.ranking.Chosen().Index]
 	return choice
 }
@@ -78,10 +77,10 @@ func (r *setupResult) rowAtUserLoad() study.DetailedRecord {
 	}
 
 	trial := r.trialAtUserLoad()
-	_, size := r.cost() // the card shows it as the cost if there is no price
-	numbersByColumn := map[string]*float64{"gpus": &size, "usd_per_hour": trial.USDPerHour}
+	numbersByColumn := map[string]*float64{"gpus": trial.GPUs, "usd_per_hour": trial.USDPerHour}
 	if trial.Job != nil {
 		numbersByColumn[summarykey.USD] = trial.Job.USD
+		numbersByColumn[summarykey.GPUHours] = &trial.Job.GPUHours
 	}
 	for column, number := range numbersByColumn {
 		if number != nil {
@@ -102,10 +101,9 @@ func (c *setupChoice) nameOf(trial *ranking.Trial) string {
 func (c *setupChoice) costText(trial *ranking.Trial) string {
 	cost := trial.Value(c.ranking.Cost)
 	switch c.ranking.Cost {
+	case ranking.GPUHours:
+		return human.Short(cost) + "\u00a0GPU-hours"
 	case ranking.GPUs:
-		if c.isJob {
-			return human.Short(cost) + "\u00a0GPU-hours"
-		}
 		return formatGPUs(cost) + "\u00a0" + page.Plural(cost, "GPU")
 	case ranking.HourlyCost:
 		return page.Dollars(cost) + " an hour"
@@ -127,18 +125,15 @@ func (c *setupChoice) describe(form *checkedForm) string {
 		}
 	}
 
-	lead := " is the cheapest"
-	switch byPrice := c.ranking.Cost != ranking.GPUs; {
-	case len(cheapest) > 1 && byPrice:
-		lead = " tie for the lowest cost"
-	case len(cheapest) > 1 && c.isJob:
-		lead = " tie for the least GPU time"
-	case len(cheapest) > 1:
-		lead = " tie for the fewest GPUs"
-	case !byPrice && c.isJob:
-		lead = " needs the least GPU time"
-	case !byPrice:
-		lead = " has the fewest GPUs"
+	lead, tie := " is the cheapest", " tie for the lowest cost"
+	switch c.ranking.Cost {
+	case ranking.GPUHours:
+		lead, tie = " needs the least GPU time", " tie for the least GPU time"
+	case ranking.GPUs:
+		lead, tie = " has the fewest GPUs", " tie for the fewest GPUs"
+	}
+	if len(cheapest) > 1 {
+		lead = tie
 	}
 
 	condition := form.goalText()
@@ -171,7 +166,7 @@ func (c *setupChoice) doubtLead(form *checkedForm) string {
 	var names []string
 	for _, trial := range c.contenders() {
 		rival := c.passing[trial.Index]
-		isPredicted := c.isJob || best.isAutoscaled() || rival.isAutoscaled()
+		isPredicted := form.isBatch() || best.isAutoscaled() || rival.isAutoscaled()
 		if !isPredicted || c.costText(trial) == c.costText(chosen) {
 			continue
 		}
