@@ -72,6 +72,11 @@ func (m *defaultMargin) objectionTo(margin float64) study.MarginObjection {
 	return ""
 }
 
+// drop makes the current step give way to the next.
+func (m *defaultMargin) drop(objection study.MarginObjection) {
+	m.dropped = append(m.dropped, study.DroppedMargin{Margin: m.current(), Reason: objection})
+}
+
 // describeEvidence gives an answer the evidence on the servers' speed, with what has become of its margins.
 func (m *defaultMargin) describeEvidence(answer *study.Recommendation) {
 	answer.MeasuredSlowdown = m.withObjections(m.slowdown)
@@ -229,6 +234,26 @@ func SlowdownOf(measured study.MeasuredSlowdown, fitted *FittedSpeed) *study.Mea
 		measured.Doubt = fitDoubtCodes[i]
 	}
 	return &measured
+}
+
+// SearchAllowingFor takes the steps of a default margin for a slowdown that is no input of a search, such as that of a
+// benchmark. slowdown may be nil. search runs with a margin, or with its own default for 0, and returns its objection to
+// that margin. slowdown gets each objection before the next search.
+func SearchAllowingFor(slowdown *study.MeasuredSlowdown, search func(margin float64) study.MarginObjection) {
+	var margin defaultMargin
+	if slowdown != nil {
+		margin.slowdown = new(*slowdown)
+	}
+
+	for margin.current() > study.DefaultMargin {
+		objection := search(margin.current())
+		if objection == "" {
+			return
+		}
+		margin.drop(objection)
+		*slowdown = *margin.withObjections(margin.slowdown)
+	}
+	search(0)
 }
 
 // slowerOf joins the slowdown of an earlier search with that of newer measurements. Either may be nil. The newer ones can
@@ -396,9 +421,8 @@ func (s *Study) cheapestAsPredicted(ctx context.Context, sp *space.Space) (*stud
 // dropMargin rejects the running search in favour of one with the next smaller margin.
 func (s *Study) dropMargin(objection study.MarginObjection, earlierCalls int) *rejection {
 	return &rejection{amend: func(ctx context.Context) error {
-		margin := &s.defaultMargin
-		margin.dropped = append(margin.dropped, study.DroppedMargin{Margin: s.Margin, Reason: objection})
-		s.Margin = margin.current()
+		s.defaultMargin.drop(objection)
+		s.Margin = s.defaultMargin.current()
 
 		s.BothSpeeds = false
 		return s.startOver(ctx, earlierCalls)

@@ -201,3 +201,28 @@ func TestAMarginGivesWayToTheNextThatHasEvidence(t *testing.T) {
 		expect.Equal(t, c.name, c.margin.steps(), c.want)
 	}
 }
+
+func TestASlowdownFromOutsideTheSearchTakesTheSameSteps(t *testing.T) {
+	for name, test := range map[string]struct {
+		slowdown    *study.MeasuredSlowdown
+		objection   study.MarginObjection
+		wantMargins []float64
+	}{
+		"none":     {wantMargins: []float64{0}},
+		"sound":    {slowdown: &study.MeasuredSlowdown{Margin: new(0.4)}, wantMargins: []float64{0.4}},
+		"in doubt": {slowdown: &study.MeasuredSlowdown{Margin: new(0.4), Doubt: "thin_evidence"}, wantMargins: []float64{0}},
+		"no fleet": {slowdown: &study.MeasuredSlowdown{Margin: new(0.4)}, objection: study.NoFleetHolds, wantMargins: []float64{0.4, 0}},
+	} {
+		var margins []float64
+
+		SearchAllowingFor(test.slowdown, func(margin float64) study.MarginObjection {
+			margins = append(margins, margin)
+			return test.objection
+		})
+
+		expect.Equal(t, name+": margins", margins, test.wantMargins)
+		if test.slowdown != nil {
+			expect.Equal(t, name+": objection", test.slowdown.Objection, test.objection)
+		}
+	}
+}

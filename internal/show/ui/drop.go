@@ -156,6 +156,9 @@ func (d *fileDrop) applyUpload(id string, file upload) {
 		if d.addToSlot(logSlot, id, file) && isFirst && d.hasExampleValue(loadKindField) {
 			d.set(loadKindField, file.defaultLoadKind())
 		}
+		if file.hasMeasuredTimes && isFirst { // see [checkedForm.describesToday]
+			d.clearExamples(instancesField.forSetup(allSetupLetters[0]))
+		}
 	case benchmarkFile, logExcerpt:
 		d.addToSlot(benchmarkSlot, id, file)
 	case modelFile:

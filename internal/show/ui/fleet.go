@@ -293,8 +293,8 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	if w := outcome.winnerOf(best); w != nil {
 		content = append(content, paragraph(outcome.measurementText(w.search)))
 		switch headline := studypage.RecommendationHeadline(&w.search.recommendation); {
-		case outcome.isUnsized(w.search):
-			title += ", but it is not sized for the speed that you measured"
+		case w.search.isUnsized():
+			title += unsizedClause
 		case outcome.isBatch(): // the page ranks a batch by the cost of the whole job, so that cost stays in the title
 			content = append(content, paragraph(headline+"."))
 		default:

@@ -2,7 +2,6 @@ package ui
 
 import (
 	"context"
-	"errors"
 	"os"
 	"slices"
 	"strconv"
@@ -32,12 +31,7 @@ func (s *Server) compareLog(ctx context.Context, form *checkedForm) loggedSpeed 
 	setupLetter := allSetupLetters[0]
 	cmd := form.withTraffic(form.serverCommand("simulate", setupLetter, setupFields...), setupLetter)
 	cmd = cmd.withArgs("--set=arrival.turns=recorded")
-
-	// The setup's card shows any other error.
-	err := s.executor.runJSON(ctx, cmd, &summary, nil)
-	if cmdErr, ok := errors.AsType[*commandError](err); ok && cmdErr.Shortage != nil && form.leavesLayoutOpen(setupLetter) {
-		_ = s.executor.runJSON(ctx, cmd.withLayout(cmdErr.Shortage.Layout), &summary, nil)
-	}
+	s.simulateOnFittingLayout(ctx, form, setupLetter, cmd, &summary)
 
 	sla := metrics.SLA{Attain: summary.SLA.Attain}
 	speed := loggedSpeed{missed: study.MissedLogOf(summary.Logged, sla.Share())}
@@ -47,12 +41,23 @@ func (s *Server) compareLog(ctx context.Context, form *checkedForm) loggedSpeed 
 	return speed
 }
 
+// describesToday reports whether the user has given a setup its size, which the terminal too takes for a description of
+// today's fleet. The example's size leaves the form when a log with measured times is dropped.
+func (cf *checkedForm) describesToday(setup *setupResult) bool {
+	numInstances := 0
+	for _, pool := range setup.deployments {
+		numInstances += pool.Instances
+	}
+	return cf.get(instancesField.forSetup(setup.letter)) != "" || cf.hasDeploymentFile(setup.letter) || numInstances > 1
+}
+
 // fitLog returns speed with a fit to the logs for the margin of a search, if they are slower than the default margin allows
 // for. Another measurement or a correction goes first, since the first setup need not be the logs' fleet then.
 func (s *Server) fitLog(ctx context.Context, form *checkedForm, speed measuredSpeed) measuredSpeed {
 	first := speed.setup
 	hasOtherSpeed := speed.source != "" || form.filesBySlot[fittedFile] != nil
-	if hasOtherSpeed || speed.log.tpotRatio <= 1+study.DefaultMargin || len(first.deployments) == 0 {
+	if hasOtherSpeed || speed.log.tpotRatio <= 1+study.DefaultMargin || len(first.deployments) == 0 ||
+		!form.describesToday(first) {
 		return speed
 	}
 

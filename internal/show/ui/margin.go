@@ -1,13 +1,16 @@
 package ui
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
+	"github.com/reprise-sim/reprise/internal/plan/recommend"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/show/studypage"
 )
@@ -25,46 +28,32 @@ var marginField = formField{
 
 func formatPercent(fraction float64) string { return fmt.Sprintf("%.6g", 100*fraction) }
 
-// statedMargin returns the value of the search's --margin in percent, or "" to leave the search its default.
-func (s *fleetSearch) statedMargin() string {
-	if entered := s.form.get(marginField); entered != "" || s.slowdown == nil {
-		return entered
-	}
-	if s.slowdown.IsCovered() && *s.slowdown.Margin <= study.MaxMargin {
-		return formatPercent(*s.slowdown.Margin)
-	}
-	return ""
+// The page's objections to a measured margin. They arise because it has to state that margin to the search.
+const (
+	hasEnteredMargin study.MarginObjection = "entered"
+	exceedsMaxMargin study.MarginObjection = "too_large"
+)
+
+// unusedSlowdowns returns what the form's measurements and the search's own inputs show beyond its margin.
+func (s *fleetSearch) unusedSlowdowns() []*study.MeasuredSlowdown {
+	slowdowns := []*study.MeasuredSlowdown{s.slowdown, s.recommendation.MeasuredSlowdown}
+	return lists.Filter(slowdowns, func(m *study.MeasuredSlowdown) bool { return m != nil && !m.IsCovered() })
 }
 
-// ignoresSlowdown reports whether the form's measurements show slower servers than the search has allowed for.
-func (s *fleetSearch) ignoresSlowdown() bool {
-	return s.slowdown != nil && (s.slowdown.Margin == nil || *s.slowdown.Margin > s.recommendation.Margin)
+// isUnsized reports whether the search's fleet is not known to be enough at some measured speed.
+func (s *fleetSearch) isUnsized() bool {
+	return slices.ContainsFunc(s.unusedSlowdowns(), func(slowdown *study.MeasuredSlowdown) bool {
+		return !studypage.HoldsIfThatSlow(&s.recommendation, slowdown)
+	})
 }
 
-// mayBeTooSmall is [fleetSearch.ignoresSlowdown] for the search's own log too.
-func (s *fleetSearch) mayBeTooSmall() bool {
-	ofLog := s.recommendation.MeasuredSlowdown
-	return s.ignoresSlowdown() || (ofLog != nil && !ofLog.IsCovered())
-}
-
-// isUnsized reports whether the answer's search has ignored a slowdown at which its fleet is not known to be enough.
-func (o *searchOutcome) isUnsized(search *fleetSearch) bool {
-	rec := &search.recommendation
-	ofLog := rec.MeasuredSlowdown
-	isShortForLog := ofLog != nil && !ofLog.IsCovered() && !studypage.HoldsIfThatSlow(rec, ofLog)
-	return isShortForLog || (search.ignoresSlowdown() && !o.slowerSearchFinds(rec.Best))
-}
-
-// slowerSearchFinds reports whether the search for the measured speed has ended with a fleet, which may be nil.
-func (o *searchOutcome) slowerSearchFinds(fleet *study.Fleet) bool {
-	slower := o.slowerSearch
-	return fleet != nil && slower != nil && slower.hasWinner() && slower.recommendation.Best.System == fleet.System
-}
+// unsizedClause continues the title of a fleet whose search [fleetSearch.isUnsized].
+const unsizedClause = ", but it is not sized for the speed that you measured"
 
 // needsNoMargin reports whether a search that has run takes the speed of its setup as it is.
 func (s *fleetSearch) needsNoMargin() bool {
 	rec := &s.recommendation
-	return s.hasWinner() && rec.Margin == 0 && rec.DroppedMargin == nil && !s.mayBeTooSmall()
+	return s.hasWinner() && rec.Margin == 0 && rec.DroppedMargin == nil && len(s.unusedSlowdowns()) == 0
 }
 
 // gaveUpMargin reports whether the search has found its fleet only after none held with the default margin.
@@ -73,50 +62,93 @@ func (s *fleetSearch) gaveUpMargin() bool {
 	return dropped != nil && dropped.Reason == study.NoFleetHolds
 }
 
-// searchWithMargin runs a search. As in the terminal, a measured margin gives way to the default if no fleet holds with it.
+// searchWithMargin runs a search with the entered margin, or else with that of the form's measurements.
 func (s *Server) searchWithMargin(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) {
-	s.runSearch(ctx, search, onEvent)
+	entered := search.form.get(marginField)
+	search.forgetSlowdownWithin(toNumber(entered) / 100)
 
-	hasMeasuredMargin := search.statedMargin() != search.form.get(marginField)
-	if hasMeasuredMargin && search.err == nil && search.recommendation.Best == nil {
-		search.slowdown.Objection = study.NoFleetHolds
-		search.recommendation = study.Recommendation{}
+	recommend.SearchAllowingFor(search.slowdown, func(margin float64) study.MarginObjection {
+		switch {
+		case margin == 0:
+			search.marginPercent = entered
+		case entered != "":
+			return hasEnteredMargin
+		case margin > study.MaxMargin:
+			return exceedsMaxMargin
+		default:
+			search.marginPercent = formatPercent(margin)
+		}
+
 		s.runSearch(ctx, search, onEvent)
+		if search.err == nil && search.recommendation.Best == nil {
+			return study.NoFleetHolds
+		}
+		return ""
+	})
+
+	if search.slowdown.NeedsFleet() { // the search's own inputs may have raised its margin
+		search.forgetSlowdownWithin(search.recommendation.Margin)
 	}
 }
 
-// searchForSlowServers repeats a search with the margin of a slowdown that it has ignored. It returns nil if there is none
-// that a command could state.
+// forgetSlowdownWithin drops the form's slowdown if a margin of another origin is as large.
+func (s *fleetSearch) forgetSlowdownWithin(margin float64) {
+	if m := s.slowdown; m != nil && m.Margin != nil && *m.Margin <= margin {
+		s.slowdown = nil
+	}
+}
+
+// searchForSlowServers repeats a search with the margin of a slowdown that it has not used, and gives that slowdown its
+// fleet. It returns nil if there is no such slowdown.
 func (s *Server) searchForSlowServers(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) *fleetSearch {
-	if !search.ignoresSlowdown() || search.slowdown.Margin == nil || *search.slowdown.Margin > study.MaxMargin {
+	if !search.slowdown.NeedsFleet() {
 		return nil
 	}
 
 	slower := *search
-	slower.recommendation = study.Recommendation{}
-	slower.form = search.form.withoutSearchPools(search.setupLetter) // a copy
-	slower.form.set(marginField, formatPercent(*search.slowdown.Margin))
+	slower.marginPercent = formatPercent(*search.slowdown.Margin)
 	s.runSearch(ctx, &slower, onEvent)
+
+	if slower.hasWinner() {
+		search.slowdown.Fleet = slower.recommendation.Best
+		search.slowdown.Changes = changedSettings(search.recommendation.Best, slower.recommendation.Best)
+	}
 	return &slower
+}
+
+// changedSettings returns, by key, the settings of a fleet that a base fleet lacks.
+func changedSettings(base, fleet *study.Fleet) map[string]string {
+	changes := map[string]string{}
+	for _, setting := range fleet.Settings {
+		isSame := func(other study.Member) bool {
+			return other.Key == setting.Key && bytes.Equal(other.Value, setting.Value)
+		}
+		if !slices.ContainsFunc(base.Settings, isSame) {
+			changes[setting.Key] = string(setting.Value)
+		}
+	}
+	return changes
 }
 
 // measurementText says what the user's measurements have done to the margin of a search that has run, or returns "".
 func (o *searchOutcome) measurementText(search *fleetSearch) string {
-	text := studypage.MarginRemarks(&search.recommendation)
-	slowdown, source := search.slowdown, o.speed.source
-	switch {
-	case search.ignoresSlowdown():
-		return human.Join(" ", text, o.ignoredSlowdownText(search))
-	case slowdown != nil && o.get(marginField) == "":
+	rec := &search.recommendation
+	switch slowdown := search.slowdown; {
+	case slowdown == nil && rec.MissedLog != nil && rec.MissedLog.NeedsToday && !o.describesToday(o.speed.setup):
+		return studypage.MarginRemarks(rec) + " To size the answer by those times, enter the fleet that wrote it as setup A, with its " +
+			instancesField.quotedLabel() + "."
+	case slowdown == nil:
+		return studypage.MarginRemarks(rec)
+	case slowdown.IsCovered():
 		origin := fmt.Sprintf("The margin comes from %s: your servers are %s\u00a0%% slower than predicted if setup A describes them.",
-			source, formatPercent(*slowdown.Margin))
-		return human.Join(" ", search.recommendation.MissedLog.Sentence(), origin)
+			o.speed.source, formatPercent(*slowdown.Margin))
+		return human.Join(" ", rec.MissedLog.Sentence(), origin)
 	}
-	return text
+	return human.Join(" ", studypage.MarginRemarks(rec), o.unusedSlowdownText(search))
 }
 
-// ignoredSlowdownText names a slowdown that a search has not allowed for, and the fleet that such servers need.
-func (o *searchOutcome) ignoredSlowdownText(search *fleetSearch) string {
+// unusedSlowdownText names a slowdown that a search has not allowed for, and the fleet that such servers need.
+func (o *searchOutcome) unusedSlowdownText(search *fleetSearch) string {
 	slowdown := search.slowdown
 	fact := fmt.Sprintf("The TPOT in %s is %.2f times that predicted for setup A.", o.speed.source, slowdown.TPOTRatio)
 	if slowdown.Margin != nil {
@@ -124,22 +156,24 @@ func (o *searchOutcome) ignoredSlowdownText(search *fleetSearch) string {
 			o.speed.source, formatPercent(*slowdown.Margin))
 	}
 
-	reason := "no margin can be so large"
-	if !slowdown.IsCovered() {
-		reason = studypage.WhyNotCovered(slowdown)
-	} else if o.get(marginField) != "" {
+	var reason string
+	switch slowdown.Objection {
+	case hasEnteredMargin:
 		reason = "you have entered a smaller margin"
+	case exceedsMaxMargin:
+		reason = "no margin can be so large"
+	default:
+		reason = studypage.WhyNotCovered(slowdown)
 	}
 
 	consequence := "the answer may be too small"
 	switch slower := o.slowerSearch; {
-	case slower == nil || slower.err != nil:
-	case !slower.hasWinner():
-		consequence = "the answer is too small, and no fleet was found for them"
-	case o.slowerSearchFinds(search.recommendation.Best):
+	case studypage.HoldsIfThatSlow(&search.recommendation, slowdown):
 		consequence = "this fleet is still enough"
-	default:
-		consequence = "you need " + fleetSizeText(slower.recommendation.Best) + ": " + slower.recommendation.Best.System
+	case slowdown.Fleet != nil:
+		consequence = "you need " + fleetSizeText(slowdown.Fleet) + ": " + slowdown.Fleet.System
+	case slower != nil && slower.err == nil && slower.slowdown == slowdown:
+		consequence = "the answer is too small, and no fleet was found for them"
 	}
 	return fact + " That was not used, because " + reason + ". If your servers really are that slow, " + consequence + "."
 }

@@ -58,6 +58,9 @@ func (m fakeMeasurement) run(_ context.Context, args []string, _ io.Reader, stdo
 	case "recommend":
 		percent := toNumber(strings.TrimSuffix(cmp.Or(flagValue(args, "margin"), "15"), "%"))
 		text = fmt.Sprintf(`{"margin":%g,`, percent/100) + threeReplicas[1:]
+		if m.logged == "0.03" {
+			text = fmt.Sprintf(`{"missed_log":{"attainment":0.03,"needs_today":%t},`, percent == 15) + text[1:]
+		}
 		if percent == 60 {
 			text = strings.Replace(text, `"Three","gpus":3`, `"Five","gpus":5`, 1)
 		}
@@ -129,6 +132,10 @@ func TestTheSearchAllowsForASlowerMeasurementOrSaysThatItDoesNot(t *testing.T) {
 			margins: []string{"90%", "", "90%"}, want: unsized + "*no fleet was found with a margin of 90",
 		},
 		{
+			name: "too slow for any margin", measurement: fakeMeasurement{tpotRatio: 2.5, factor: 2.2},
+			margins: []string{""}, want: unsized + "*no margin can be so large*may be too small",
+		},
+		{
 			name: "refused", measurement: fakeMeasurement{tpotRatio: 4},
 			margins: []string{""}, want: unsized + "*4.00 times*may be too small",
 		},
@@ -142,13 +149,25 @@ func TestTheSearchAllowsForASlowerMeasurementOrSaysThatItDoesNot(t *testing.T) {
 		},
 	} {
 		s := startServer(t, c.measurement.run)
-		form := s.formAfterDrop("a.gpu=l4&margin="+c.entered, "a measurement")
+		form := s.formAfterDrop("a.gpu=l4&a.instances=1&margin="+c.entered, "a measurement")
 
 		text := visibleText(s.postForm("/fleet", form...)["fleet"])
 
 		expect.Equal(t, c.name+": margins", s.searchedMargins(), c.margins)
 		expect.Says(t, c.name, text, c.want)
 		expect.Equal(t, c.name+": meets the SLO", strings.Contains(text, meets), strings.HasPrefix(c.want, meets))
+	}
+}
+
+func TestALogIsFittedOnlyToAFleetWhoseSizeTheUserHasGiven(t *testing.T) {
+	const hint = "enter the fleet that wrote it as setup A"
+	for query, want := range map[string]string{"": "", "a.gpu=l4": "", "a.instances=1": "33%", "a.instances=4": "33%"} {
+		s := startServer(t, fakeMeasurement{logged: "0.03", tpotRatio: 2, factor: 1.33}.run)
+
+		text := visibleText(s.postForm("/fleet", s.formAfterDrop(query, "a log")...)["fleet"])
+
+		expect.Equal(t, query+": margins", s.searchedMargins(), []string{want})
+		expect.Equal(t, query+": asks for the fleet", strings.Contains(text, hint), want == "")
 	}
 }
 

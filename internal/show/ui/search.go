@@ -39,7 +39,8 @@ type fleetSearch struct {
 	gpus        []string
 	pricesByGPU map[string]string // the lowest price that the form gives each GPU type, or ""
 
-	slowdown *study.MeasuredSlowdown // see [checkedForm.slowdownFor]
+	slowdown      *study.MeasuredSlowdown // see [checkedForm.slowdownFor]
+	marginPercent string                  // the value of --margin, or "" to leave the search its default
 
 	reportID       string
 	recommendation study.Recommendation
@@ -59,8 +60,8 @@ func (s *fleetSearch) command() command {
 		cmd = cmd.withArgs(priceField.formatArg(strings.Join(prices, ",")))
 	}
 
-	if margin := s.statedMargin(); margin != "" {
-		cmd = cmd.withArgs(marginField.formatArg(margin))
+	if s.marginPercent != "" {
+		cmd = cmd.withArgs(marginField.formatArg(s.marginPercent))
 	}
 	return cmd
 }
@@ -165,6 +166,7 @@ func (cf *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSea
 
 func (s *Server) runSearch(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) {
 	search.reportID = rand.Text()
+	search.recommendation = study.Recommendation{}
 	dir := filepath.Join(s.tempDir, search.reportID)
 	cmd := search.command().withArgs("--out=" + dir)
 	cmd.outPath = dir
