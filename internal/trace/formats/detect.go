@@ -34,6 +34,7 @@ func detectFormat(in *trace.Input, likely *Format, judge *sheet.MessageJudge) (*
 		return likely, nil
 	}
 
+	isText := !isBinary(head)
 	head, numSkippedLines, err := sheet.HeadOf(in)
 	if err != nil {
 		return nil, err
@@ -44,6 +45,9 @@ func detectFormat(in *trace.Input, likely *Format, judge *sheet.MessageJudge) (*
 		return !strings.Contains(strings.ToLower(filepath.Base(in.Path())), f.Name)
 	})
 	switch {
+	case len(matches) == 0 && !isText:
+		return nil, usererr.New("this type of file is not supported, because it is no text").At(in.Name()).
+			Remedy(requestLogRemedy)
 	case len(matches) == 0:
 		return nil, explainUnknownFormat(in.Name(), int(numSkippedLines)+1, head, fields)
 	case len(matches) == 1:
@@ -58,6 +62,14 @@ func detectFormat(in *trace.Input, likely *Format, judge *sheet.MessageJudge) (*
 	}
 	return nil, usererr.New("the file fits the formats %s alike", usererr.And(names)).At(in.Name()).
 		Advise("", "Say which it is, such as --format %s.", names[0])
+}
+
+// isBinary reports whether a file begins like a PDF document, or has a zero among its first bytes, as images, archives and
+// programs do. Leading zeros do not count, because a log that was truncated while it was open has them.
+func isBinary(head []byte) bool {
+	const signatureBytes = 64
+	head = bytes.TrimLeft(head, "\x00")
+	return bytes.HasPrefix(head, []byte("%PDF-")) || slices.Contains(head[:min(len(head), signatureBytes)], 0)
 }
 
 // matchingFormats returns the formats that match head and are not overridden by another match.

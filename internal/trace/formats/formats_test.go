@@ -95,6 +95,8 @@ func TestEmptyInputReturnsErrNoRequests(t *testing.T) {
 }
 
 func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
+	const noText = "a.jsonl: this type of file is not supported, because it is no text.\n" +
+		"  Name a file that has a row for each request, with its input and output tokens."
 	const setByHeader = " does not apply, because the header of a native trace defines it.\n  Remove it."
 	for _, c := range []struct {
 		contents []string
@@ -105,6 +107,8 @@ func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
 		{[]string{"a,b,c\n1,2,3\n"}, formats.Options{}, "a.jsonl: the file has no known format.\n" +
 			"  If this is a request log with token counts, say which column is which: --column input=FIELD --column output=FIELD\n" +
 			"  The file has these columns: a, b, c.\n  List the known formats: reprise catalog formats"},
+		{[]string{"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR,\xff,\xfe\n1,2,3\n"}, formats.Options{}, noText},
+		{[]string{"%PDF-1.7\n%\xe2\xe3,\xcf\n1 0 obj\n"}, formats.Options{}, noText},
 		{[]string{mooncake}, formats.Options{Sessions: true}, "sessions does not apply to the format mooncake.\n  Remove it."},
 		{[]string{`{"start":{"schema":"reprise.journal","version":1}}`}, formats.Options{}, "a.jsonl: the file holds the journal of a recorder, and cannot be read as a trace.\n" +
 			"  Make a trace of it with reprise record finish."},
