@@ -91,7 +91,7 @@ func pairSizes(section string, instances int) fmt.Stringer {
 // countBesidePair returns the error for a section that has both num_instances and a prefill or decode pool.
 func countBesidePair(section string, instances int, pool usererr.Key) error {
 	conflict := usererr.Conflict(usererr.This, pool).Because("each pool has its own number of instances").
-		Remedy("Remove %s, and size the pools instead: %s", usererr.This, pairSizes(section, max(1, instances/2)))
+		Advise(section+".num_instances", "Remove %s, and size the pools instead: %s", usererr.This, pairSizes(section, max(1, instances/2)))
 	return setting.Invalid(section+".num_instances", instances, conflict)
 }
 

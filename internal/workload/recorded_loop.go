@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/trace"
@@ -155,8 +156,8 @@ func findClosedLoop(byStart []metrics.Span) *recordedLoop {
 func (d *Driver) recordedLoopFindings() (findings metrics.Findings) {
 	if loop, ok := d.startPolicy.(*recordedLoop); ok && loop.startedTasks > loop.workers {
 		findings.Add("tasks_in_doubt",
-			"The unnamed tasks were recorded one right after another, so they ran in a closed loop of %s: "+
-				"if they are independent users, pass --turns recorded.", human.Counted(loop.workers, "worker"))
+			"The unnamed tasks were recorded one right after another, so they ran in a closed loop of %s: %s.",
+			human.Counted(loop.workers, "worker"), advice.On("arrival.turns", "if they are independent users, pass --turns recorded"))
 	}
 
 	if workers := d.ignoredWorkers; workers > 0 && d.counts.Tasks > workers {
@@ -165,8 +166,8 @@ func (d *Driver) recordedLoopFindings() (findings metrics.Findings) {
 			severity = metrics.Note
 		}
 		findings.AddAtMost(severity, "trace_reading",
-			"The tasks seem to come from %s, but start at their recorded times at any speed of the server: "+
-				"to start each when a worker is free, pass --concurrency %d.", human.Counted(workers, "worker"), workers)
+			"The tasks seem to come from %s, but start at their recorded times at any speed of the server: %s.",
+			human.Counted(workers, "worker"), advice.On("arrival.mode", "to start each when a worker is free, pass --concurrency %d", workers))
 	}
 	return findings
 }

@@ -25,7 +25,9 @@ var (
 	settingName = lazyregexp.New(quotedPattern + "|" + assignmentPattern + "|" + flagPattern + "|" + keyPattern)
 	// flagValueGap matches what separates two flags of one command line: at most a value with a digit, such as fp8.
 	flagValueGap = lazyregexp.New(`^( \S*\d\w*%?)? $`)
-	plainWord    = lazyregexp.New(`^[a-z]+$`)
+	// keyWithFlag matches a key, and the flag that has set it in parentheses.
+	keyWithFlag = lazyregexp.New("(" + keyPattern + `) \(` + flagPattern + `\)`)
+	plainWord   = lazyregexp.New(`^[a-z]+$`)
 )
 
 // namedFields indexes the fields of a setup by key and by flag. It omits flags such as --tp if a launch line or a
@@ -54,7 +56,8 @@ func (fields fieldsByName) keepOnlyFlags() {
 // rewordForPage removes the command-line advice from the message of a finding or an error, and replaces flags and keys
 // with the labels of their fields.
 func (fields fieldsByName) rewordForPage(message string, a advice.Advice) string {
-	return settingName.ReplaceAllStringFunc(fields.joinFlags(a.RemoveFrom(message)), fields.label)
+	message = keyWithFlag.ReplaceAllString(a.RemoveFrom(message), "$1")
+	return settingName.ReplaceAllStringFunc(fields.joinFlags(message), fields.label)
 }
 
 // joinFlags puts "and" between flags that follow each other as on a command line, if labels will replace either.

@@ -15,6 +15,7 @@ func TestAnErrorNamesFieldsAndLosesOnlyItsAdvice(t *testing.T) {
 		want    string
 	}{
 		{study.Problem{Flag: "--tp", Text: "--tp must divide 32.\n  Use 1 or 2."}, "“Tensor parallel” must divide 32. Use 1 or 2."},
+		{study.Problem{Text: "--instances cannot be used with cluster.prefill (--prefill-tp)."}, "“Replicas” cannot be used with cluster.prefill."},
 		{study.Problem{Flag: "--tp", Text: "it is odd."}, "“Tensor parallel”: it is odd."},
 		{study.Problem{Text: "it needs --server-command or --deployment."}, "It needs “Launch line” or a dropped file."},
 		{study.Problem{Key: "seed", Text: "seed is odd.\n  Add --engine sglang."}, "seed is odd. Add “Engine” sglang."},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/config"
@@ -189,19 +190,19 @@ func (s *Scope) RemovedChanges() (findings metrics.Findings) {
 			continue
 		}
 
-		advice := "to choose the threshold of a KEDA or HPA trigger, add --also autoscaler"
+		remedy := "to choose the threshold of a KEDA or HPA trigger, add --also autoscaler"
 		if HasOwnPools(s.Base) {
-			advice = "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
+			remedy = "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
 		}
 		if s.Base.Written().Cluster.Scaling.Policy == "planner" {
-			advice = "to size an autoscaled fleet, give reprise sweep the key cluster.scaling.planner.max_gpu_budget as an axis"
+			remedy = "to size an autoscaled fleet, give reprise sweep the key cluster.scaling.planner.max_gpu_budget as an axis"
 		}
 		if path == "cluster.faults" {
-			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
+			remedy = "to size a fleet that survives them, use reprise sweep --vary instances"
 		}
 		findings.Add("no_effect",
 			"%s has no effect on the answer, because the search tries only fixed fleets without faults. %s",
-			path, human.Sentence(advice))
+			path, advice.On("", "%s", human.Sentence(remedy)))
 	}
 	return findings
 }
