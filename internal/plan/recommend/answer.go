@@ -193,7 +193,7 @@ func (s *Study) announceConfirmedFleets(ctx context.Context, sel *search.Selecti
 		early := study.Recommendation{Confirmation: longer}
 		setBestFleet(&early, sel.Space(), predicted)
 		if early.Best != nil && !s.mayBeDropped(early.Best) && !s.awaitsJobChoice(early.Best) {
-			s.announce(predicted, early.Best)
+			s.announce(sel.Space().Scope(), predicted, early.Best)
 		}
 	})
 }
@@ -201,7 +201,7 @@ func (s *Study) announceConfirmedFleets(ctx context.Context, sel *search.Selecti
 // acceptFleet records how the search has come to the answer's best fleet, whose outcome is best.
 func (s *Study) acceptFleet(sel *search.Selection, best *search.Outcome, maxLoad *float64, answer *Answer) {
 	if !s.awaitsTunedCost() {
-		s.announce(best, answer.Best)
+		s.announce(sel.Space().Scope(), best, answer.Best)
 	}
 
 	answer.DroppedMargin = s.defaultMargin.lastDropped()
@@ -264,7 +264,7 @@ func (s *Study) acceptAutoscaler(ctx context.Context, sized, best *search.Outcom
 		return err
 	}
 
-	s.announce(best, answer.Best)
+	s.announce(s.space.Scope(), best, answer.Best)
 	return nil
 }
 
@@ -302,13 +302,13 @@ func setBestFleet(r *study.Recommendation, sp *space.Space, best *search.Outcome
 }
 
 // announce reports a confirmed fleet, unless it was the last one reported.
-func (s *Study) announce(o *search.Outcome, fleet *study.Fleet) {
+func (s *Study) announce(scope *space.Scope, o *search.Outcome, fleet *study.Fleet) {
 	if s.lastAnnounced != nil && s.lastAnnounced.Key() == o.Key() {
 		return
 	}
 	s.lastAnnounced = o
 	if s.Answered != nil {
-		s.Answered(fleet)
+		s.Answered(withLaunch(scope, o, *fleet))
 	}
 }
 

@@ -75,6 +75,9 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 		t.Errorf("%v were named, and the answer is %+v", named, brief.Best)
 	}
 
+	expect.Says(t, "announced script", named[0].Launch.Script, "#!/bin/sh")
+	expect.Equal(t, "the answer has a launch", brief.Best.Launch != nil, false)
+
 	s.Thorough = true
 	thorough, err := s.Run(t.Context())
 	expect.NoError(t, err)

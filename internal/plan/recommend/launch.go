@@ -121,33 +121,49 @@ func minContextTokens(scope *space.Scope) int {
 // writeScript stores launch.sh and its commands in the answer. It returns a warning for each part of the best fleet
 // that the script cannot start.
 func writeScript(scope *space.Scope, best *search.Outcome, answer *Answer) (findings metrics.Findings) {
-	fleet := fleetToLaunch(scope, best.Point, best.System(), best.InFlight())
-	fleet.HoldsAtUsualShare = answer.holdsAtUsualUtilization
-	script := launch.Write(fleet)
-
-	// A limit that the script has lowered replaces the search's repair of the same key.
-	for _, l := range script.Lowered {
-		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
-		answer.Best.Repairs = append(slices.DeleteFunc(slices.Clone(answer.Best.Repairs), replaced), study.Repair(l))
-	}
+	script := buildScript(scope, best, answer.holdsAtUsualUtilization)
+	addLoweredLimits(answer.Best, script)
 
 	answer.launchScript = script.Text
 	answer.Router = script.Router
 	answer.SessionHeader = script.SessionHeader
 	answer.Command = script.Single
 	answer.ServerCommand = script.Server
-	answer.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p simulate.Pool) bool {
+	answer.Speculates = slices.ContainsFunc(best.Point.Plan.Pools, func(p simulate.Pool) bool {
 		return p.Engine.Speculative != nil
 	})
 	answer.NoCommand = !script.Starts
 	if script.Starts {
-		dropHostAdapterFindings(answer, fleet.Plan, scope.NumAdapters(fleet.Plan))
+		dropHostAdapterFindings(answer, best.Point.Plan, scope.NumAdapters(best.Point.Plan))
 	}
 
 	for _, sentence := range script.Missing {
 		findings.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}
 	return findings
+}
+
+func buildScript(scope *space.Scope, o *search.Outcome, holdsAtUsualUtilization bool) launch.Script {
+	fleet := fleetToLaunch(scope, o.Point, o.System(), o.InFlight())
+	fleet.HoldsAtUsualShare = holdsAtUsualUtilization
+	return launch.Write(fleet)
+}
+
+// addLoweredLimits puts each limit that a fleet's script has lowered in place of the search's repair of the same key.
+func addLoweredLimits(fleet *study.Fleet, script launch.Script) {
+	for _, l := range script.Lowered {
+		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
+		fleet.Repairs = append(slices.DeleteFunc(slices.Clone(fleet.Repairs), replaced), study.Repair(l))
+	}
+}
+
+// withLaunch returns a copy of an outcome's fleet with its commands. They keep the simulated GPU memory utilization,
+// because no other has been tried yet.
+func withLaunch(scope *space.Scope, o *search.Outcome, fleet study.Fleet) *study.Fleet {
+	script := buildScript(scope, o, false)
+	addLoweredLimits(&fleet, script)
+	fleet.Launch = &study.Launch{Command: script.Server, Script: string(script.Text)}
+	return &fleet
 }
 
 func fleetToLaunch(scope *space.Scope, point *sweep.Point, title string, inFlight float64) launch.Fleet {

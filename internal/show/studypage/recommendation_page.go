@@ -52,14 +52,14 @@ func launchSection(r *study.Recommendation) g.Node {
 	if r.Findings.Has("not_launched") {
 		text = study.LaunchFile + ", in the folder of this result, lacks what the cautions above name."
 	}
-	if r.Command != "" {
+	if r.StandaloneCommand() != "" {
 		text += " A single instance starts with:"
 	}
 	return page.Section(
 		"launch",
 		"Launch",
 		page.Paragraph("note", text),
-		g.If(r.Command != "", h.Pre(h.Code(g.Text(r.Command)))),
+		g.If(r.StandaloneCommand() != "", h.Pre(h.Code(g.Text(r.StandaloneCommand())))),
 	)
 }
 
