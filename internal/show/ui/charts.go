@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,7 +74,7 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 	}
 
 	note := "The curves even out the noise between runs."
-	if form.plainLimit(ttftField) != "" && form.plainLimit(tpotField) != "" {
+	if form.limitAt(charts.percentile(), ttftField) != "" && form.limitAt(charts.percentile(), tpotField) != "" {
 		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
 	}
 
@@ -94,6 +93,9 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 		),
 		hint(note))
 }
+
+// percentile names the percentile of the trials' latencies.
+func (c loadCharts) percentile() string { return c.setups[0].trialAtUserLoad().Percentile }
 
 // renderChart draws a plot. sloLabel labels the SLO's line, and is placed beside the title, where no curve can cross it.
 func renderChart(p page.Plot, sloLabel string, notes ...g.Node) g.Node {
@@ -136,10 +138,6 @@ func (c loadCharts) attainmentChart() g.Node {
 
 	var notes g.Group
 	for _, setup := range c.setups {
-		if setup.sweep != nil { // a configuration file may set a target that the field's menu lacks
-			target = cmp.Or(setup.sweep.Target.Attain, target)
-		}
-
 		// A trial can reach the target and still fail because it is overloaded, which the curve cannot show.
 		points, knee := setup.trialsByLoad(false)
 		if slices.ContainsFunc(points, func(p study.Point) bool {
@@ -172,8 +170,8 @@ func (c loadCharts) latencyCharts() (charts g.Group) {
 
 	addPlain := func(title string, metric trialMetric, limit formField) {
 		if c.plainLimit(limit) == c.get(limit) {
-			title += ", " + c.setups[0].trialAtUserLoad().Percentile
-			charts = append(charts, c.latencyChart(limit.name, title, metric, toNumber(c.get(limit))))
+			percentile := c.percentile()
+			charts = append(charts, c.latencyChart(limit.name, title+", "+percentile, metric, toNumber(c.limitAt(percentile, limit))))
 		}
 	}
 	addPlain("Time to first token", ttftMetric, ttftField)

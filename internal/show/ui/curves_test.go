@@ -19,7 +19,7 @@ const noisy = `{"deployments":[{}],"knees":[{"meets":3,"fails":4,"slower":{"meet
 	{"load":3,"meets":true,"attainment":0.96,"ttft_ms":400,"tokens_per_s_per_user":40,"usd_per_million_output_tokens":3},
 	{"load":4,"meets":false,"attainment":0.94,"ttft_ms":500,"tokens_per_s_per_user":35,"usd_per_million_output_tokens":2},
 	{"load":5,"meets":true,"attainment":0.97,"ttft_ms":600,"tokens_per_s_per_user":30,"usd_per_million_output_tokens":1.5},
-	{"load":8,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.7,"ttft_ms":900,"tokens_per_s_per_user":9,"usd_per_million_output_tokens":1},
+	{"load":8,"purpose":"given","percentile":"p95","status":"ok","gpus":1,"meets":false,"attainment":0.7,"ttft_ms":900,"tokens_per_s_per_user":9,"usd_per_million_output_tokens":1},
 	{"load":1,"slower":true,"meets":true,"attainment":0.97},{"load":2,"slower":true,"meets":false,"attainment":0.9}]}`
 
 func noisySetup(t *testing.T) *setupResult {
@@ -97,5 +97,15 @@ func TestChartsSpeakOfBothTimesOnlyIfBothAreBound(t *testing.T) {
 	for bound, want := range map[string]bool{"2000": true, "": false} {
 		got := startServer(t, fakeRunner(noisy)).postForm("/answer", "load", "8", "ttft", bound)["charts"]
 		expect.Same(t, "TTFT "+bound, strings.Contains(got, "both times"), want)
+	}
+}
+
+// The trials have the p95, which an SLO for 97 % of the requests does not judge.
+func TestALimitIsDrawnOnlyAtThePercentileThatItJudges(t *testing.T) {
+	for share, want := range map[string]bool{"95": true, "97": false} {
+		got := startServer(t, fakeRunner(sweepJSON(4, true))).postForm("/answer", "attain", share, "ttft", "300")
+
+		expect.Equal(t, share+": has a line", strings.Contains(visibleText(got["charts"]), "SLO 300 ms"), want)
+		expect.Equal(t, share+": is marked", strings.Contains(got["result-a"], `<b class="bad">`), want)
 	}
 }

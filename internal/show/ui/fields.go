@@ -248,6 +248,8 @@ var (
 		required:   true,
 		configKey:  "sla.attain",
 		flagSuffix: "%",
+
+		allowsAnyNumber: true, // from a configuration or an address
 		options: []menuOption{
 			{value: "50", text: "half of the requests"},
 			{value: "90", text: "90 % of the requests"},

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
@@ -121,7 +122,8 @@ func (s *Server) importConfig(form formValues, setupLetter string, file upload) 
 		case setting.Key == "arrival.mode" && value == byConcurrency:
 		// arrival.concurrency already implies this.
 		case keys.Within(setting.Key, "sla"):
-			// The file's SLO replaces the form's, including a limit that the file leaves out.
+			// The file's SLO replaces the form's, including a limit or a share that the file leaves out.
+			form.set(attainField, formatPercent(new(metrics.SLA).Share()))
 			for _, row := range sloRows {
 				form.set(row.limit, "")
 				form.set(row.statistic, row.statistic.example)

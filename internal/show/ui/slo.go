@@ -67,6 +67,15 @@ func (v formValues) plainLimit(limit formField) string {
 	return v.get(limit)
 }
 
+// limitAt returns the plain limit of a field if it judges a percentile such as "p95", and otherwise "". A trial has only
+// some percentiles, and one below the SLO's share may be within the limit although the SLO is missed.
+func (v formValues) limitAt(percentile string, limit formField) string {
+	if toNumber(strings.TrimPrefix(percentile, "p")) != toNumber(v.get(attainField)) {
+		return ""
+	}
+	return v.plainLimit(limit)
+}
+
 func (v formValues) hasPlainLimits() bool {
 	return v.plainLimit(ttftField)+v.plainLimit(tpotField) != ""
 }
