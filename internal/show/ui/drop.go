@@ -45,6 +45,7 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	if drop.isPasted {
 		s.removePasted(drop.formValues)
 	}
+	withoutPasted := maps.Clone(drop.formValues)
 	drop.isOnCard = slices.Contains(allSetupLetters, drop.setupLetter)
 	if !drop.isOnCard {
 		drop.setupLetter = drop.freeSetup()
@@ -62,6 +63,7 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	}
 
 	s.dropDerivedValues(drop.before, drop.formValues)
+	s.rememberSetups(withoutPasted, drop.formValues)
 
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{

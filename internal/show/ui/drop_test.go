@@ -69,7 +69,7 @@ func TestEveryFileOfADropCountsAndTheExampleOverridesNone(t *testing.T) {
 		{"a.tp=4", []string{correctionJSON}, "sweep --tp 4 --fitted file0"},
 		{"", []string{correctionJSON, correctionJSON}, "file0 and file1 cannot be used together"},
 		{"", []string{"latency: {gpu: l4, model_name: qwen3-32b}\nseed: 3\noutput: {dir: x}\nsla: {ttft_ms: 9}\narrival: {rate: 7}"},
-			"sweep --model qwen3-32b --seed 3 --gpu l4 --input 1000 --output 200 --slo 'ttft<=9ms' --attain 95% --vary rate=7,max"},
+			"sweep --model qwen3-32b --seed 3 --gpu l4 --input 1000 --output 200 --slo 'ttft<=9ms' --attain 99% --vary rate=7,max"},
 		{"", []string{"trace: {path: other.csv}"}, "An input is missing"},
 	} {
 		s := startServer(t, fakeRunner("{}"))
@@ -283,5 +283,56 @@ func TestOnlyPastedTextIsSentBack(t *testing.T) {
 		_, got := s.sendRequest(s.newRequest("POST", "/pasted/"+id, nil))
 
 		expect.Same(t, "text", got, want)
+	}
+}
+
+func TestAConfigurationsSLOBringsItsShare(t *testing.T) {
+	for config, want := range map[string]string{
+		"sla: {ttft_ms: 9}":               "--attain 99%",
+		"sla: {ttft_ms: 9, attain: 0.97}": "--attain 97%",
+		"seed: 3":                         "--attain 95%",
+	} {
+		s := startServer(t, fakeRunner("{}"))
+
+		got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4&model=qwen3-32b", config+"\nlatency: {gpu: l4}")...)
+
+		wantIn(t, visibleText(got["commands"]), want)
+		expect.Equal(t, config+": shares", strings.Count(got["commands"], "attain"), 1)
+	}
+}
+
+func TestRemovingAServersFileRestoresWhatItHasEmptied(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change []string
+		want   []string // the GPU, its price and the TP size that the removal sets
+	}{
+		{name: "at once", want: []string{"h100-sxm", "2.50", "4"}},
+		{name: "after another GPU was entered", change: []string{"a.gpu", "l4"}, want: []string{"", "", ""}},
+	} {
+		s := startServer(t, fakeRunner("{}"))
+		form := append(s.formAfterDrop("", composeYAML), c.change...)
+
+		set := buttonSettings(s.postForm("/answer", form...)["file-a.files"])[0]
+
+		expect.Equal(t, c.name, []string{set.Get("a.gpu"), set.Get("a.price"), set.Get("a.tp")}, c.want)
+	}
+}
+
+func TestACommandSaysWhatMustBeSavedFirst(t *testing.T) {
+	pasted := upload{name: "pasted.txt", path: "/tmp/id", pasteID: "id"}
+	dropped := upload{name: "mine.txt", path: "/tmp/id"}
+
+	for _, c := range []struct {
+		name string
+		cmd  command
+		want string
+	}{
+		{name: "pasted text", cmd: command{}.withFiles("", pasted), want: "First save the text that you pasted as pasted.txt."},
+		{name: "a file", cmd: command{}.withFiles("", dropped)},
+		{name: "pasted text that became flags", cmd: command{files: []upload{pasted}}},
+		{name: "a launch line", cmd: command{launchLine: "vllm serve m"}},
+	} {
+		expect.Equal(t, c.name, c.cmd.preparationText(), c.want)
 	}
 }

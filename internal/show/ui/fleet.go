@@ -41,6 +41,7 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 		"fleet": banner("Searching for the cheapest fleet…",
 			h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
 			g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))}),
+		"stopped": nil,
 	})
 
 	var cards []*setupResult
@@ -62,28 +63,29 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 	// The searches run one after another, so that a search can be skipped if it cannot beat the best fleet so far.
 	outcome := searchOutcome{checkedForm: form, cards: cards}
 	for _, search := range form.planSearches(cards) {
-		bestSize, bestCost := "", math.Inf(1)
-		if setup := outcome.best(); setup != nil && !outcome.lacksMargin(setup) {
-			bestSize = setup.sizeText()
-			bestCost = cmp.Or(setup.cost())
-		}
-		if search.costsMoreThan(bestCost) {
+		progress := outcome.newProgress(search)
+		if search.costsMoreThan(progress.priorBestCost) {
 			outcome.skippedSetups = page.AppendNew(outcome.skippedSetups, strings.ToUpper(search.setupLetter))
 			continue
 		}
 
 		outcome.searches = append(outcome.searches, search)
-		progress := searchProgress{setupLetter: search.setupLetter, priorBestSize: bestSize, priorBestCost: bestCost}
 		s.searchWithMargin(ctx, search, func(e study.Event) {
-			send(domUpdates{"trials": progress.applyEvent(e)})
+			updates := domUpdates{"trials": progress.applyEvent(e)}
+			if progress.confirmedFleet != search.confirmedFleet {
+				search.confirmedFleet = progress.confirmedFleet
+				updates["stopped"] = s.renderStopped(&outcome, search, progress.newBest())
+			}
+			send(updates)
 		})
 		if search.hasWinner() {
 			outcome.winners = append(outcome.winners, s.confirmWinner(ctx, search))
 		}
+		send(domUpdates{"stopped": s.renderStopped(&outcome, nil, nil)})
 	}
 
 	if winner := outcome.winnerOf(outcome.best()); winner != nil {
-		progress := searchProgress{setupLetter: winner.search.setupLetter, priorBestCost: math.Inf(1)}
+		progress := outcome.newProgress(winner.search)
 		outcome.slowerSearch = s.searchForSlowServers(ctx, winner.search, func(e study.Event) {
 			send(domUpdates{"trials": progress.applyEvent(e)})
 		})
@@ -141,14 +143,17 @@ type searchOutcome struct {
 // best returns the cheapest winner or card that meets the SLO, or nil. Only winners have been tested with a margin. One that
 // lacks its margin counts only if no other fleet does.
 func (o *searchOutcome) best() *setupResult {
-	var winners []*setupResult
-	for _, w := range o.winners {
-		winners = append(winners, w.setupResult)
-	}
-
+	winners := o.winningSetups()
 	holdsAsSized := func(setup *setupResult) bool { return !o.lacksMargin(setup) }
 	sized := slices.Concat(lists.Filter(winners, holdsAsSized), lists.Filter(o.cards, o.needsNoMargin))
 	return cmp.Or(o.chooseAmong(sized).best, o.chooseAmong(winners).best)
+}
+
+func (o *searchOutcome) winningSetups() (setups []*setupResult) {
+	for _, w := range o.winners {
+		setups = append(setups, w.setupResult)
+	}
+	return setups
 }
 
 // winnerOf returns the winner whose result is setup, or nil.
@@ -184,7 +189,8 @@ func (o *searchOutcome) scopeText() string {
 	}
 
 	text := "The search covers " + page.ListOf(offers) +
-		". It keeps each setup’s model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
+		". It keeps each setup’s model, engine, version, number formats and the limits that you have set, " +
+		"and chooses the layout, replicas, router and token budget."
 	for _, setup := range o.cards {
 		if o.hasDeploymentFile(setup.letter) {
 			text += " For " + strings.ToUpper(setup.letter) + ", however, it " + o.routerScope(setup) + "."
@@ -239,10 +245,7 @@ func slowerFleetChanges(r *study.Recommendation) string {
 // renderCheapest shows the cheapest fleet that meets the SLO when simulated as a setup. That fleet is either a search's
 // winner or one of the user's setups.
 func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
-	var commands []command
-	if outcome.rebuiltTraffic != nil {
-		commands = append(commands, outcome.rebuiltTraffic.command)
-	}
+	commands := outcome.inputCommands()
 
 	var reports g.Group
 	for _, search := range outcome.searches {
@@ -303,9 +306,10 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 		content = append(content,
 			paragraph(outcome.namedFields(w.search.setupLetter).rewordForPage(w.description(), advice.Advice{})),
 			outcome.renderCautions(w.search.setupLetter, w.search.recommendation.Findings),
-			w.search.renderLaunch())
+			renderEdit(w.search.recommendation.Deployment),
+			renderLaunch(w.search.recommendation.Best.Launch))
 		if sameCardIndex < 0 {
-			actions = g.Group{outcome.useFleetButton("Use this fleet", w.cardValues, h.Class("primary"))}
+			actions = g.Group{useFleetButton("Use this fleet", w.cardValues, h.Class("primary"))}
 			commands = append(commands, w.form.sweepCommand(w.setupResult))
 		}
 	}
@@ -329,6 +333,9 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 				paragraph(subject+" gave no answer."),
 				o.renderCommandError(search.setupLetter, asCommandError(search.err)),
 			)
+			if fleet := search.confirmedFleet; fleet != nil {
+				nodes = append(nodes, paragraph("Before that, it had confirmed "+studypage.FleetWithSettings(fleet)+"."))
+			}
 		} else if !search.hasWinner() {
 			var why g.Node = g.Map(rec.Search.Excluded, func(e study.Exclusion) g.Node {
 				return paragraph(o.namedFields(search.setupLetter).rewordForPage(e.Reason, e.Advice))
@@ -369,7 +376,7 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 // capacity comes from the confirming simulation, not from the search.
 func (w *searchWinner) description() string {
 	rec := &w.search.recommendation
-	detail := "The cheapest fleet found is " + rec.Best.System + "."
+	detail := "The cheapest fleet found is " + studypage.FleetWithSettings(rec.Best) + "."
 	if w.knee != nil && w.knee.Meets != nil {
 		detail += " It can take " + w.form.loadText(*w.knee.Meets)
 		if w.search.slowdown != nil {
@@ -412,7 +419,7 @@ func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (node
 			}
 			text := "With " + page.ListOf(titles) + ": " + fleetSizeText(f) + ", if " + studypage.ConditionsOf(&saving) + ". "
 			nodes = append(nodes, h.P(h.Class("saving"), g.Text(text),
-				outcome.useFleetButton("Try it", s.cardValues(search, f))))
+				useFleetButton("Try it", s.cardValues(search, f))))
 		}
 	}
 	return nodes
@@ -433,17 +440,15 @@ func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, 
 		if f := other.Fleet; other.Axis == routerField.configKey && f != nil && f.Meets && cost(f) < minCost {
 			minCost = cost(f)
 			offer = h.P(h.Class("saving"), g.Textf("With the router %s: %s. ", other.Value, fleetSizeText(f)),
-				outcome.useFleetButton("Try it", s.cardValues(search, f)))
+				useFleetButton("Try it", s.cardValues(search, f)))
 		}
 	}
 	return offer
 }
 
-// useFleetButton returns the button that puts a fleet into a free card, or else into the last.
-func (cf *checkedForm) useFleetButton(text string, card formValues, attributes ...g.Node) g.Node {
-	setupLetter := cf.nextLetter()
-	if slices.Contains(cf.setupLetters(), setupLetter) {
-		text += " in place of " + strings.ToUpper(setupLetter)
-	}
-	return setFieldsButton(text, url.Values(card), h.Data("card", setupLetter), g.Group(attributes))
+// useFleetButton returns a button with the values of a fleet for [formValues.nextLetter]. The browser's script moves them to
+// the card that is free at the time of the click, or else to the last.
+func useFleetButton(text string, card formValues, attributes ...g.Node) g.Node {
+	lastLetter := strings.ToUpper(allSetupLetters[len(allSetupLetters)-1])
+	return setFieldsButton(text, url.Values(card), h.Data("replaces", lastLetter), g.Group(attributes))
 }

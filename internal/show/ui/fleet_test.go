@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"regexp"
 	"slices"
@@ -30,7 +31,10 @@ func fakeSearchRunner(answer string, cards map[string]string) Runner {
 	}
 }
 
-const threeReplicas = `{"best":{"system":"Three","gpus":3,"usd_per_hour":7.5,"deployments":[{"model":"m","gpu":"l4","instances":3,"tensor_parallel_size":1,"dp_size":1,"pipeline_parallel_size":1}],"settings":{"latency.gpu":"l4","engine.tensor_parallel_size":2,"cluster.num_instances":3},"repairs":[{"key":"engine.max_model_len","value":9000}]}}`
+const threeReplicas = `{"best":{"system":"Three","gpus":3,"usd_per_hour":7.5,"deployments":[{"model":"m","gpu":"l4","instances":3,"layout":"TP1","rules":"vllm-0.35","router":"random","tensor_parallel_size":1,"dp_size":1,"pipeline_parallel_size":1}],"settings":{"latency.gpu":"l4","engine.tensor_parallel_size":2,"cluster.num_instances":3,"engine.max_num_batched_tokens":512},"repairs":[{"key":"engine.max_model_len","value":9000}]}}`
+
+const threeReplicasInWords = "3 × l4, run as 3 instances with TP1 and the context lowered to 9,000 tokens; " +
+	"vllm-0.35, router random, max_num_batched_tokens 512"
 
 func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 	for _, c := range []struct {
@@ -42,7 +46,7 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 		{
 			name:    "a cheaper winner",
 			cards:   map[string]string{"--instances=3": sweepJSON(3, true)},
-			want:    "3 × l4 serve m within the SLO for $7.50 an hour The cheapest fleet found is Three. It can take 1,234.5 requests/s",
+			want:    "3 × l4 serve m within the SLO for $7.50 an hour The cheapest fleet found is " + threeReplicasInWords + ". It can take 1,234.5 requests/s",
 			buttons: 1,
 		},
 		{
@@ -50,7 +54,7 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 			cards: map[string]string{"--instances=3": sweepJSON(6, true)},
 			want:  "4 GPUs for $10.00 an hour That is setup A",
 		},
-		{name: "the card itself", want: "That is setup A. The cheapest fleet found is Three."},
+		{name: "the card itself", want: "That is setup A. The cheapest fleet found is " + threeReplicasInWords},
 		{
 			name:  "a rejected winner",
 			cards: map[string]string{"--tp=2": sweepJSON(3, false)},
@@ -71,7 +75,7 @@ func TestOnlyTheSearchHasAMargin(t *testing.T) {
 	s := startServer(t, fakeSearchRunner(answer, map[string]string{"--instances=3": sweepJSON(6, true)}))
 
 	// The cheaper setup was not tested on slower servers, so it does not win.
-	wantIn(t, visibleText(s.postForm("/fleet", "margin", "15")["fleet"]), "The cheapest fleet found is Three", "15 % slower", "Setup A can")
+	wantIn(t, visibleText(s.postForm("/fleet", "margin", "15")["fleet"]), threeReplicasInWords, "15 % slower", "Setup A can")
 	for _, c := range s.takeCommands() {
 		if slices.Contains(c.args, "--margin=15%") != (c.args[0] == "recommend") {
 			t.Errorf("ran %q", c.args)
@@ -94,7 +98,7 @@ func TestAFleetWithoutItsMarginDoesNotBeatOneThatHasIt(t *testing.T) {
 	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		answer := `{"dropped_margin":{"margin":0.15,"reason":"no_fleet"},` + threeReplicas[1:]
 		if slices.Contains(args, "--gpu=h100-sxm") {
-			answer = `{"margin":0.15,` + strings.NewReplacer("Three", "Five", `num_instances":3`, `num_instances":5`).Replace(threeReplicas[1:])
+			answer = `{"margin":0.15,` + strings.NewReplacer(`instances":3`, `instances":5`).Replace(threeReplicas[1:])
 		}
 		cards := map[string]string{"--instances=3": sweepJSON(3, true), "--instances=5": sweepJSON(5, true)}
 		return fakeSearchRunner(answer, cards)(ctx, args, stdin, stdout, stderr)
@@ -102,7 +106,7 @@ func TestAFleetWithoutItsMarginDoesNotBeatOneThatHasIt(t *testing.T) {
 
 	got := s.postForm("/fleet", "a.gpu", "l4", "a.price", "1", "b.gpu", "h100-sxm", "b.weights", "fp8", "b.price", "9")
 
-	wantIn(t, visibleText(got["fleet"]), "The cheapest fleet found is Five")
+	wantIn(t, visibleText(got["fleet"]), "The cheapest fleet found is 5 × l4")
 }
 
 func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
@@ -143,7 +147,7 @@ func TestAWinnerOnAnotherGPUTypeGetsItsPrice(t *testing.T) {
 func TestEveryWinnerGoesIntoACard(t *testing.T) {
 	s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(3, true)}))
 
-	got := s.postForm("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")
+	got := s.postForm("/fleet", "a.weights", "fp8", "a.budget", "1024", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")
 	set := buttonSettings(got["fleet"])[0]
 	for name, want := range map[string]string{
 		"gpu":       "l4",
@@ -152,7 +156,7 @@ func TestEveryWinnerGoesIntoACard(t *testing.T) {
 		"instances": "3",
 		"context":   "9000",
 		"weights":   "fp8",
-		"budget":    "",
+		"budget":    "512",
 		"version":   "vllm-0.32",
 		"kvsize":    "",
 	} {
@@ -206,4 +210,54 @@ func TestASizeThatChanceHasChosenIsNotShown(t *testing.T) {
 			t.Errorf("the page names a size: %s", text)
 		}
 	}
+}
+
+func TestOnlyACommandThatServesByItselfIsOffered(t *testing.T) {
+	for pools, want := range map[string]bool{`{}`: true, `{"name":"prefill"},{"name":"decode"}`: false} {
+		answer := `{"margin":0.15,"command":"vllm serve m","best":{"deployments":[` + pools + `]}}`
+
+		got := startServer(t, fakeSearchRunner(answer, nil)).postForm("/fleet")["fleet"]
+
+		expect.Equal(t, pools, strings.Contains(got, "vllm serve m"), want)
+	}
+}
+
+func TestTheStepsThatADeploymentNeedsAreListed(t *testing.T) {
+	answer := `{"margin":0.15,"deployment":{"files":["a.yaml"],"changes":["replicas 1 → 3"],"by_hand":["remove the autoscaler"]},`
+
+	got := startServer(t, fakeSearchRunner(answer+threeReplicas[1:], nil)).postForm("/fleet")["fleet"]
+
+	wantIn(t, visibleText(got), "Change these values of a.yaml: replicas 1 → 3 Do this by hand: remove the autoscaler")
+}
+
+func TestASmallerMarginIsAdvisedOnlyIfASetupPassesWithoutOne(t *testing.T) {
+	for _, passes := range []bool{true, false} {
+		s := startServer(t, fakeSearchRunner(`{"margin":0.15}`, map[string]string{"sweep": sweepJSON(4, passes)}))
+
+		got := s.postForm("/fleet", "margin", "15")["fleet"]
+
+		expect.Equal(t, "is advised", strings.Contains(got, "Try a smaller"), passes)
+	}
+}
+
+func TestAConfirmedFleetOutlastsItsSearch(t *testing.T) {
+	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+		if args[0] == "recommend" {
+			io.WriteString(stderr, `{"event":"answer","fleet":{"system":"Ten","gpus":10,"launch":{"command":"vllm serve m"}}}`+"\n")
+			return errors.New("it was killed")
+		}
+		return fakeSearchRunner("", nil)(ctx, args, stdin, stdout, stderr)
+	})
+
+	_, stream := s.sendRequest(s.newRequest("POST", "/fleet", nil))
+
+	wantIn(t, stream, "The stopped search has confirmed 10 GPUs", "vllm serve m", "Before that, it had confirmed Ten.")
+}
+
+func TestAStoppedSearchKeepsTheWinnerOfAnEarlierOneAndItsDoubt(t *testing.T) {
+	s := startServer(t, fakeMeasurement{tpotRatio: 4}.run)
+
+	got := s.postForm("/fleet", s.formAfterDrop("a.gpu=l4", "a benchmark")...)["stopped"]
+
+	wantIn(t, visibleText(got), "confirmed 3 GPUs for $7.50 an hour"+unsizedClause, threeReplicasInWords)
 }

@@ -85,6 +85,7 @@ func (r formRenderer) mainArea() g.Node {
 
 	return h.Main(
 		h.Div(h.ID("fleet")),
+		h.Template(h.ID("stopped")),
 		h.Div(h.ID("explained")),
 		setups,
 		unitHint,

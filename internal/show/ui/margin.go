@@ -171,7 +171,7 @@ func (o *searchOutcome) unusedSlowdownText(search *fleetSearch) string {
 	case studypage.HoldsIfThatSlow(&search.recommendation, slowdown):
 		consequence = "this fleet is still enough"
 	case slowdown.Fleet != nil:
-		consequence = "you need " + fleetSizeText(slowdown.Fleet) + ": " + slowdown.Fleet.System
+		consequence = "you need " + fleetSizeText(slowdown.Fleet) + ": " + studypage.FleetWithSettings(slowdown.Fleet)
 	case slower != nil && slower.err == nil && slower.slowdown == slowdown:
 		consequence = "the answer is too small, and no fleet was found for them"
 	}
@@ -194,10 +194,12 @@ func (o *searchOutcome) marginRemark(best *setupResult) (text string) {
 	}
 
 	card := o.chooseAmong(o.cards).best
-	if card != nil && (best == nil || cmp.Or(card.cost()) < cmp.Or(best.cost())) {
-		text = "Setup " + strings.ToUpper(card.letter) + " can " + o.goalText() +
-			" at the predicted speed, but the search found no fleet of its cost with this margin."
+	if card == nil || (best != nil && cmp.Or(card.cost()) >= cmp.Or(best.cost())) {
+		return ""
 	}
+
+	text = "Setup " + strings.ToUpper(card.letter) + " can " + o.goalText() +
+		" at the predicted speed, but the search found no fleet of its cost with this margin."
 	if best == nil {
 		text = human.Join(" ", text, "Try a smaller “"+marginField.label+"”.")
 	}

@@ -10,7 +10,7 @@ func (s *Server) removePasted(form formValues) {
 	for _, slot := range form.uploadSlots() {
 		for _, id := range form.uploadIDs(slot) {
 			if file, _ := s.uploads.get(id); file.pasteID != "" {
-				form.removeUpload(slot, id)
+				s.removeUpload(form, slot, id)
 			}
 		}
 	}

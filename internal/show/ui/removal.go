@@ -12,14 +12,56 @@ import (
 // removalChanges returns the field values that remove an upload from a slot, with all that was derived from it.
 func (s *Server) removalChanges(form formValues, slot uploadSlot, id string) url.Values {
 	after := maps.Clone(form)
-	after.removeUpload(slot, id)
+	s.removeUpload(after, slot, id)
 	s.dropDerivedValues(form, after)
 	return after.changesFrom(form)
 }
 
-func (v formValues) removeUpload(slot uploadSlot, id string) {
-	remainingIDs := lists.Filter(v.uploadIDs(slot), func(other string) bool { return other != id })
-	v.set(slot.formField, strings.Join(remainingIDs, ","))
+// removeUpload takes an upload out of a slot. A setup that loses its last file gets back the values that those had emptied.
+func (s *Server) removeUpload(form formValues, slot uploadSlot, id string) {
+	remainingIDs := lists.Filter(form.uploadIDs(slot), func(other string) bool { return other != id })
+	form.set(slot.formField, strings.Join(remainingIDs, ","))
+
+	for _, setupLetter := range form.setupLetters() {
+		isLastFile := len(remainingIDs) == 0 && slot.name == serverSlot.forSetup(setupLetter).name
+		if earlier, ok := s.setupsBeforeUpload.get(id); ok && isLastFile {
+			form.restoreSetup(setupLetter, earlier)
+		}
+	}
+}
+
+// restoreSetup fills the empty fields of a setup with its earlier values, unless it has got another GPU since.
+func (v formValues) restoreSetup(setupLetter string, earlier formValues) {
+	if gpu := v.get(gpuField.forSetup(setupLetter)); gpu != "" && gpu != earlier.get(gpuField) {
+		return
+	}
+	for _, f := range setupFields {
+		if v.get(f.forSetup(setupLetter)) == "" {
+			v.set(f.forSetup(setupLetter), earlier.get(f))
+		}
+	}
+}
+
+// rememberSetups stores, for each file that a drop has given a setup, that setup's values from before it had any file.
+func (s *Server) rememberSetups(before, after formValues) {
+	for _, setupLetter := range before.setupLetters() {
+		slot := serverSlot.forSetup(setupLetter)
+		earlier := formValues{}
+		for _, f := range setupFields {
+			earlier.set(f, before.get(f.forSetup(setupLetter)))
+		}
+		for _, id := range before.uploadIDs(slot) {
+			if first, ok := s.setupsBeforeUpload.get(id); ok {
+				earlier = first
+			}
+		}
+
+		for _, id := range after.uploadIDs(slot) {
+			if !slices.Contains(before.uploadIDs(slot), id) {
+				s.setupsBeforeUpload.put(id, earlier, 1)
+			}
+		}
+	}
 }
 
 // changesFrom returns the fields whose values differ from those of an earlier form.

@@ -129,6 +129,9 @@ func reportLink(id, text string) g.Node {
 	return h.A(h.Href("report/"+id), h.Target("_blank"), g.Text(text))
 }
 
+// launchLineFile stands in a command for a launch line that cannot be shown.
+const launchLineFile = "launch-line.txt"
+
 // displayArgs returns a command as a person would type it, each flag with its value. Files have the names that
 // they were uploaded with, and a launch line has no secrets.
 func (c command) displayArgs() []string {
@@ -149,7 +152,7 @@ func (c command) displayArgs() []string {
 
 		// The program got the launch line on standard input. Show the line itself only if its secrets can be removed.
 		if flag == "--"+launchLineField.flag() {
-			value = "- < launch-line.txt"
+			value = "- < " + launchLineFile
 			if line, ok := servercmd.WithoutSecrets(c.launchLine); ok {
 				value = shell.Quote(line)
 			}
@@ -166,17 +169,43 @@ func (c command) render(mark g.Node) g.Node {
 		}
 		return g.Group{h.Span(g.Text(arg)), g.Text(" ")} // the span keeps a flag and its value on one line
 	})
-	return h.Div(h.Class("command"), mark, h.Code(args), button("Copy", h.Class("copy")))
+	return g.Group{
+		h.Div(h.Class("command"), mark, h.Code(args), button("Copy", h.Class("copy"))),
+		hint(c.preparationText()),
+	}
+}
+
+// preparationText says what the user must do before a copy of the command runs, or returns "".
+func (c command) preparationText() (text string) {
+	for _, file := range c.files {
+		isNamed := slices.ContainsFunc(c.args, func(arg string) bool { return strings.HasSuffix(arg, file.path) })
+		if file.pasteID != "" && file.path != "" && isNamed {
+			text = "First save the text that you pasted as " + file.name + "."
+		}
+	}
+
+	if _, isShown := servercmd.WithoutSecrets(c.launchLine); c.launchLine != "" && !isShown {
+		text = human.Join(" ", text, "Save the launch line as "+launchLineFile+", since it may hold secrets.")
+	}
+	return text
+}
+
+// inputCommands returns the commands that write the files which the page has made for the form's other commands.
+func (cf *checkedForm) inputCommands() (commands []command) {
+	for _, file := range cf.filesBySlot[fittedFile] {
+		if file.origin != nil {
+			commands = append(commands, file.origin.command)
+		}
+	}
+	if cf.rebuiltTraffic != nil {
+		commands = append(commands, cf.rebuiltTraffic.command)
+	}
+	return commands
 }
 
 func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
 	return h.Section(h.Class("panel"), h.H2(g.Text("The same on the command line")),
-		g.Map(form.filesBySlot[fittedFile], func(file upload) g.Node {
-			return g.Iff(file.origin != nil, func() g.Node { return file.origin.command.render(nil) })
-		}),
-		g.Iff(form.rebuiltTraffic != nil, func() g.Node {
-			return form.rebuiltTraffic.command.render(nil)
-		}),
+		g.Map(form.inputCommands(), func(cmd command) g.Node { return cmd.render(nil) }),
 		g.Map(setups, func(setup *setupResult) g.Node {
 			return form.sweepCommand(setup).render(setupChip(setup.letter))
 		}))

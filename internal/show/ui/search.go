@@ -44,7 +44,7 @@ type fleetSearch struct {
 
 	reportID       string
 	recommendation study.Recommendation
-	launchScript   string // "" without a best fleet
+	confirmedFleet *study.Fleet // the last that was announced, or nil
 	err            error
 }
 
@@ -176,8 +176,10 @@ func (s *Server) runSearch(ctx context.Context, search *fleetSearch, onEvent fun
 		return
 	}
 
-	script, _ := os.ReadFile(filepath.Join(dir, study.LaunchFile)) // a search without a fleet writes none
-	search.launchScript = string(cmd.restoreFileNames(script))
+	if rec := &search.recommendation; rec.Best != nil {
+		script, _ := os.ReadFile(filepath.Join(dir, study.LaunchFile)) // a void fleet has none
+		rec.Best.Launch = &study.Launch{Command: rec.StandaloneCommand(), Script: string(cmd.restoreFileNames(script))}
+	}
 	s.searchDirs.put(search.reportID, dir, 1)
 }
 

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"math"
 	"strings"
 
 	g "maragu.dev/gomponents"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/show/studypage"
 )
 
 // searchProgress follows the events of a running search.
@@ -18,6 +20,28 @@ type searchProgress struct {
 	priorBestCost float64 // its cost, or +Inf
 
 	bestFleet, confirmedFleet *study.Fleet // from the latest EventEstimate or EventBest, and the latest EventAnswer
+}
+
+// newProgress returns the progress of a search that has to beat the fleets of the earlier ones.
+func (o *searchOutcome) newProgress(search *fleetSearch) searchProgress {
+	progress := searchProgress{setupLetter: search.setupLetter, priorBestCost: math.Inf(1)}
+	if setup := o.best(); setup != nil && !o.lacksMargin(setup) {
+		progress.priorBestSize = setup.sizeText()
+		progress.priorBestCost = cmp.Or(setup.cost())
+	}
+	return progress
+}
+
+func (p *searchProgress) beatsPriorBest(f *study.Fleet) bool {
+	return f != nil && cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) < p.priorBestCost
+}
+
+// newBest returns the search's confirmed fleet if that is the cheapest so far, and otherwise nil.
+func (p *searchProgress) newBest() *study.Fleet {
+	if !p.beatsPriorBest(p.confirmedFleet) {
+		return nil
+	}
+	return p.confirmedFleet
 }
 
 // applyEvent records an event, and renders the search's progress. Once a fleet is confirmed, unconfirmed fleets no
@@ -37,13 +61,38 @@ func (p *searchProgress) applyEvent(e study.Event) g.Node {
 	switch {
 	case f != nil && f.Estimated && p.priorBestSize == "":
 		return g.Text(trials + "; an estimate from an excerpt has " + fleetSizeText(f) + ", but is not yet confirmed")
-	case f == nil || f.Estimated || cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) >= p.priorBestCost:
+	case !p.beatsPriorBest(f) || f.Estimated:
 		return g.Text(human.Join("; the cheapest so far has ", trials, p.priorBestSize))
 	case p.confirmedFleet == nil:
 		return g.Text(trials + "; the cheapest so far has " + fleetSizeText(f) + ", but is not yet confirmed")
 	}
 	return g.Group{
 		h.Strong(g.Text("The confirmed answer has " + fleetSizeText(f))),
-		g.Text(": " + f.System + ". The comparisons go on, with " + trials + " so far."),
+		g.Text(": " + studypage.FleetWithSettings(f) + ". The comparisons go on, with " + trials + " so far."),
 	}
+}
+
+// renderStopped returns the panel that stays if the user stops the searches now. It has the fleet of the running search, or
+// for nil the best winner of those that have ended. It is nil without either.
+func (s *Server) renderStopped(outcome *searchOutcome, search *fleetSearch, fleet *study.Fleet) g.Node {
+	if fleet == nil {
+		winner := cmp.Or(outcome.winnerOf(outcome.best()), outcome.winnerOf(outcome.chooseAmong(outcome.winningSetups()).best))
+		if winner == nil {
+			return nil
+		}
+		search = winner.search
+		fleet = search.recommendation.Best
+	}
+
+	title := "The stopped search has confirmed " + fleetSizeText(fleet)
+	if search.isUnsized() {
+		title += unsizedClause
+	}
+	content := g.Group{
+		paragraph("That is " + studypage.FleetWithSettings(fleet) + "."),
+		paragraph("Its comparisons and its cautions are missing, and other fleets may cost less."),
+		renderLaunch(fleet.Launch),
+	}
+	useFleet := useFleetButton("Use this fleet", s.cardValues(search, fleet), h.Class("primary"))
+	return banner(title, content, useFleet, append(outcome.inputCommands(), search.command())...)
 }

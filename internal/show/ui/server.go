@@ -52,6 +52,8 @@ type Server struct {
 	launchLines *lruCache[[]byte]
 	rebuilds    *lruCache[rebuiltTraffic]
 	searchDirs  *lruCache[string] // the folders of the last searches for a fleet
+
+	setupsBeforeUpload *lruCache[formValues] // see [Server.rememberSetups]; the fields' names lack a letter
 }
 
 // Listen opens the port and reads the catalogue. The caller must call [Server.Close].
@@ -73,6 +75,8 @@ func Listen(ctx context.Context, options Options) (*Server, error) {
 		launchLines: newLRUCache[[]byte](maxTotalLineBytes, nil),
 		rebuilds:    newLRUCache(maxRebuilds, func(t rebuiltTraffic) { os.Remove(t.file.path) }),
 		searchDirs:  newLRUCache(maxSearches, func(dir string) { os.RemoveAll(dir) }),
+
+		setupsBeforeUpload: newLRUCache[formValues](maxTotalUploadBytes/minUploadBytes, nil),
 	}
 
 	if err := s.prepare(ctx, options); err != nil {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -122,11 +122,11 @@ async function step(name, body) {
 }
 
 /** Runs the command that a button copies in a shell, and returns its JSON. */
-async function runCopied(within) {
+async function runCopied(within, cwd = examples) {
   await page.click(within + ' .copy')
   await page.locator(within).getByText('Copied').waitFor()
   const line = await page.evaluate(() => navigator.clipboard.readText())
-  return JSON.parse(execFileSync('sh', ['-c', line + ' --json --quiet'], { cwd: examples, env: { ...process.env, PATH: `${dirname(program)}:${process.env.PATH}` } }))
+  return JSON.parse(execFileSync('sh', ['-c', line + ' --json --quiet'], { cwd, env: { ...process.env, PATH: `${dirname(program)}:${process.env.PATH}` } }))
 }
 
 /** The figures of card A are those of the command below it. */
@@ -744,6 +744,96 @@ await step('a fleet with prefill and decode pools becomes a card', async () => {
   const price = await search()
   await change(() => button('Use this fleet').click())
   await says('#result-b', new RegExp(`Meets the SLO.*\\$${price.toFixed(2)}.*prefill.*decode`, 's'))
+  await says('#fleet .launch', /^launch\.sh, the script for the fleet$/)
+
+  await change(() => field('b.instances').fill('2'))
+  await says('#result-b', /“Replicas” cannot be used/)
+  assert.doesNotMatch(await page.innerText('#result-b'), /--[a-z]/)
+})
+
+await step('a found fleet names what the search has changed, and goes into the card that is free', async () => {
+  await visit('axis=batch&count=20&deadline=1&a.price=3.5&a.gpu=h200&a.tp=2')
+  await search()
+  const [, tokens] = (await page.textContent('#fleet .launch code')).match(/--max-model-len (\d+)/)
+  await says('#fleet', new RegExp(`context lowered to ${Number(tokens).toLocaleString('en')} tokens`))
+
+  await change(() => button('Use this fleet').click())
+  await change(() => button('Use this fleet').click())
+  for (const card of ['b', 'c']) assert.equal(await field(card + '.context').inputValue(), tokens)
+  assert.equal(await button('Use this fleet in place of C').count(), 1)
+})
+
+await step('Stop keeps a confirmed fleet and its command', async () => {
+  await visit('model=llama-3.1-8b&a.tp=1&load=40')
+  await idle()
+  const isStopped = page.evaluate(() => new Promise(resolve => {
+    const observer = new MutationObserver(() => {
+      if (!document.querySelector('#trials strong')) return
+      observer.disconnect()
+      resolve(document.querySelector('#stop').click())
+    })
+    observer.observe(document.querySelector('#fleet'), { childList: true, subtree: true })
+  }))
+  await button('Find the cheapest fleet').click()
+  await isStopped
+
+  await says('#fleet', /^The stopped search has confirmed \d+ GPUs.*A single replica starts with:\s+vllm serve/s)
+  await until(() => !children().length)
+  await change(() => button('Use this fleet').click())
+  await says('#result-b', /Meets the SLO/)
+})
+
+await step('a search for a manifest lists its steps, and names no flag', async () => {
+  await visit('axis=batch&count=20&deadline=1')
+  await drop({ 'keda.yaml': example('deployments/keda.yaml') })
+  await change(() => field('a.gpu').fill('h100'))
+  await idle()
+  await button('Find the cheapest fleet').click()
+  await page.waitForSelector('#fleet summary')
+  await says('#fleet .edit', /Do this by hand:\s+\w/)
+  assert.doesNotMatch((await page.locator('#fleet .caution').allTextContents()).join(), /--[a-z]/)
+})
+
+await step('a removed manifest gives the setup its GPU back', async () => {
+  await visit('axis=batch&count=20')
+  await drop({ 'compose.yaml': example('deployments/compose.yaml') })
+  await change(() => button('Remove compose.yaml').click())
+  await says('h1', /^Setup A \(4 × H100-SXM\).* for \$/)
+})
+
+await step('a command for pasted text runs once that is saved, and only its button says Copied', async () => {
+  await visit('model=llama-3.1-8b&a.tp=1&axis=batch&count=20')
+  await change(() => paste(benchmark(12)))
+  await idle()
+  await page.click('#commands .copy')
+  await page.locator('#explained summary').first().click()
+  await says('#explained', /First save the text that you pasted as pasted\.txt/)
+
+  const path = join(temporary, 'pasted.txt')
+  writeFileSync(path, benchmark(12))
+  assert.equal((await runCopied('#explained', temporary)).loads.length, 1)
+  rmSync(path)
+  assert.equal(await button('Copied').count(), 1)
+})
+
+await step('a configuration has the share of the terminal, and no limit is drawn at another percentile', async () => {
+  const config = share => `latency: {model_name: llama-3.1-8b, gpu: l40s}\nsla: {ttft_ms: 1400${share}}`
+  await visit('output=20')
+  await drop({ 'plain.yaml': config('') })
+  await idle()
+  assert.equal(await field('attain').inputValue(), '99')
+  await says('#plot-ttft', /p99.*SLO 1\.4\ss/s)
+
+  await visit('output=20')
+  await drop({ 'odd.yaml': config(', attain: 0.97') })
+  await idle()
+  await says('#plot-attainment', /SLO 97/)
+  assert.doesNotMatch(await page.innerText('#plot-ttft'), /SLO/)
+})
+
+await step('a picture is not supported', async () => {
+  await page.setInputFiles('#pick', { name: 'shot.png', mimeType: 'image/png', buffer: await page.screenshot() })
+  await page.locator('#upload').getByText('shot.png: this type of file is not supported').waitFor()
 })
 
 await step('no child survives a change, a closed tab or the server', async () => {

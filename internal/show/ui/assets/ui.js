@@ -240,9 +240,10 @@ async function restore() {
   changed({ isStep: false })
 }
 
-/** Gives fields the values that a button holds. @param {DOMStringMap} data */
-function apply({ set, card }) {
-  const values = new URLSearchParams(set)
+/** Gives fields the values that a button holds. A fleet goes into a free card, or else into the last. @param {DOMStringMap} data */
+function apply({ set, replaces }) {
+  const card = replaces && (cards.find(one => one.disabled)?.name ?? replaces.toLowerCase())
+  const values = new URLSearchParams([...new URLSearchParams(set)].map(([name, value]) => [card ? card + name.slice(1) : name, value]))
   setFields(values)
   changed({ keepFleet: Boolean(card) })
   const shown = [...values.keys()].find(name => !field(name).matches('[type=hidden], [type=checkbox], :disabled'))
@@ -304,6 +305,11 @@ async function takeFiles(files, { card = '', isPasted = false }) {
   if (byId('upload').textContent) byId('upload').scrollIntoView({ block: 'nearest' })
 }
 
+/** Only the button whose text is in the clipboard says so. @param {HTMLElement} [pressed] */
+function markCopied(pressed) {
+  for (const one of all('.copy')) one.textContent = one === pressed ? 'Copied' : 'Copy'
+}
+
 let uploading = Promise.resolve()
 
 /** Drops take turns, so that each sees the files of the one before. @type {(...drop: Parameters<typeof takeFiles>) => void} */
@@ -361,11 +367,11 @@ form.addEventListener('click', async event => {
     ask('fleet')
   } else if (target.id === 'stop') {
     running.get('fleet')?.abort()
-    byId('fleet').replaceChildren()
+    byId('fleet').replaceChildren(/** @type {HTMLTemplateElement} */ (byId('stopped')).content)
     byId('search').focus()
   } else if (target.matches('.copy')) {
     await navigator.clipboard.writeText(target.previousSibling?.textContent?.trim() ?? '')
-    target.textContent = 'Copied'
+    markCopied(target)
   }
 })
 
@@ -382,5 +388,7 @@ addEventListener('drop', event => {
   event.preventDefault()
   upload([...event.dataTransfer.files], { card: cards.find(card => event.composedPath().includes(card))?.name })
 })
+addEventListener('copy', () => markCopied())
+addEventListener('blur', () => markCopied())
 addEventListener('popstate', restore)
 restore()
