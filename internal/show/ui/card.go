@@ -134,8 +134,8 @@ func renderLatencies(form *checkedForm, trial *study.Point) (nodes []g.Node) {
 	}
 	return append(nodes,
 		h.Span(g.Text(trial.Percentile+":")),
-		renderLatency(trial, "TTFT", trial.TTFTMs, form.limitAt(trial.Percentile, ttftField)),
-		renderLatency(trial, "TPOT", trial.TPOTMs, form.limitAt(trial.Percentile, tpotField)),
+		renderLatency(trial, "TTFT", trial.TTFTMs, form.limitOnPercentile(ttftField)),
+		renderLatency(trial, "TPOT", trial.TPOTMs, form.limitOnPercentile(tpotField)),
 	)
 }
 

@@ -74,7 +74,7 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 	}
 
 	note := "The curves even out the noise between runs."
-	if form.limitAt(charts.percentile(), ttftField) != "" && form.limitAt(charts.percentile(), tpotField) != "" {
+	if form.limitOnPercentile(ttftField) != "" && form.limitOnPercentile(tpotField) != "" {
 		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
 	}
 
@@ -93,9 +93,6 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 		),
 		hint(note))
 }
-
-// percentile names the percentile of the trials' latencies.
-func (c loadCharts) percentile() string { return c.setups[0].trialAtUserLoad().Percentile }
 
 // renderChart draws a plot. sloLabel labels the SLO's line, and is placed beside the title, where no curve can cross it.
 func renderChart(p page.Plot, sloLabel string, notes ...g.Node) g.Node {
@@ -170,8 +167,8 @@ func (c loadCharts) latencyCharts() (charts g.Group) {
 
 	addPlain := func(title string, metric trialMetric, limit formField) {
 		if c.plainLimit(limit) == c.get(limit) {
-			percentile := c.percentile()
-			charts = append(charts, c.latencyChart(limit.name, title+", "+percentile, metric, toNumber(c.limitAt(percentile, limit))))
+			title += ", " + c.setups[0].trialAtUserLoad().Percentile
+			charts = append(charts, c.latencyChart(limit.name, title, metric, toNumber(c.limitOnPercentile(limit))))
 		}
 	}
 	addPlain("Time to first token", ttftMetric, ttftField)

@@ -67,10 +67,10 @@ func (v formValues) plainLimit(limit formField) string {
 	return v.get(limit)
 }
 
-// limitAt returns the plain limit of a field if it judges a percentile such as "p95", and otherwise "". A trial has only
-// some percentiles, and one below the SLO's share may be within the limit although the SLO is missed.
-func (v formValues) limitAt(percentile string, limit formField) string {
-	if toNumber(strings.TrimPrefix(percentile, "p")) != toNumber(v.get(attainField)) {
+// limitOnPercentile returns the plain limit of a field if it judges the percentile that the trials report, and otherwise "".
+func (v formValues) limitOnPercentile(limit formField) string {
+	target := study.Target{SLA: &metrics.SLA{}, Attain: toNumber(v.get(attainField)) / 100}
+	if !target.JudgesPercentile() {
 		return ""
 	}
 	return v.plainLimit(limit)
