@@ -339,26 +339,29 @@ func BenchmarkAMillionRows(b *testing.B) {
 	const numLoads = 50
 	for _, numRows := range []int{100_000, 1_000_000} {
 		for _, clock := range []string{"running", "restarting", "none"} {
-			rng := rand.New(rand.NewPCG(1, 1))
-			var text strings.Builder
-			for i := range numLoads {
-				load := drawLoad(rng, 1+i, 0, numRows/numLoads).asClientLoad(100*i, clientClocks[clock], false)
-				header, rows, _ := strings.Cut(asCSV(flatRows(load)), "\n")
-				if i == 0 {
-					text.WriteString(header + "\n")
-				}
-				text.WriteString(rows)
-			}
-			path := saveFiles(b, text.String())
+			b.Run(fmt.Sprintf("%d rows, clock %s", numRows, clock), func(b *testing.B) {
+				path := saveLongTest(b, numLoads, numRows, clock)
+				asOneLog := formats.Options{Measurement: true, Columns: sheet.Columns{Concurrency: "none", Rate: "none"}}
 
-			name := fmt.Sprintf("%d rows/clock %s/", numRows, clock)
-			b.Run(name+"one log", func(b *testing.B) {
-				options := formats.Options{Measurement: true, Columns: sheet.Columns{Concurrency: "none", Rate: "none"}}
-				benchmarkSources(b, path, options, 1)
+				b.Run("one log", func(b *testing.B) { benchmarkSources(b, path, asOneLog, 1) })
+				b.Run("loads", func(b *testing.B) { benchmarkSources(b, path, formats.Options{Measurement: true}, numLoads) })
 			})
-			b.Run(name+"loads", func(b *testing.B) { benchmarkSources(b, path, formats.Options{Measurement: true}, numLoads) })
 		}
 	}
+}
+
+func saveLongTest(b *testing.B, numLoads, numRows int, clock string) string {
+	rng := rand.New(rand.NewPCG(1, 1))
+	var text strings.Builder
+	for i := range numLoads {
+		load := drawLoad(rng, 1+i, 0, numRows/numLoads).asClientLoad(100*i, clientClocks[clock], false)
+		header, rows, _ := strings.Cut(asCSV(flatRows(load)), "\n")
+		if i == 0 {
+			text.WriteString(header + "\n")
+		}
+		text.WriteString(rows)
+	}
+	return saveFiles(b, text.String())
 }
 
 func benchmarkSources(b *testing.B, path string, options formats.Options, numSources int) {
