@@ -19,7 +19,7 @@ func checkFallback(t *testing.T, folder string, texts int) {
 			t.Errorf("%s: %d texts, %d words", style, len(reference.Texts), len(model.Words()))
 		}
 
-		memo := tokenize.Memo{}
+		memo := new(tokenize.Memo)
 		for _, c := range reference.Texts {
 			got, err := model.Encode(c.Text, true)
 			if err != nil || !slices.Equal(got, c.IDs) {

@@ -3,6 +3,7 @@ package tokenize
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"os"
@@ -169,40 +170,39 @@ func parseOrdered(text json.RawMessage) (jinja.Value, error) {
 		return jinja.None(), json.Unmarshal(text, new(any))
 	}
 
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	return decodeOrdered(d)
+	// A decoder reads a bytes.Buffer in place.
+	return decodeOrdered(jsontext.NewDecoder(bytes.NewBuffer(text), json.DefaultOptionsV1()))
 }
 
-func decodeOrdered(d *json.Decoder) (jinja.Value, error) {
-	t, err := d.Token()
+func decodeOrdered(d *jsontext.Decoder) (jinja.Value, error) {
+	t, err := d.ReadToken()
 	if err != nil {
 		return jinja.None(), err
 	}
 
-	switch v := t.(type) {
-	case json.Delim:
-		if v == '[' {
-			return decodeList(d)
-		}
+	switch t.Kind() {
+	case '[':
+		return decodeList(d)
+	case '{':
 		return decodeDict(d)
-	case json.Number:
-		if i, err := v.Int64(); err == nil {
+	case '0':
+		number := json.Number(t.String())
+		if i, err := number.Int64(); err == nil {
 			return jinja.NewInt(i), nil
 		}
-		f, err := v.Float64()
+		f, err := number.Float64()
 		return jinja.NewFloat(f), err
-	case string:
-		return jinja.NewString(v), nil
-	case bool:
-		return jinja.NewBool(v), nil
+	case '"':
+		return jinja.NewString(t.String()), nil
+	case 't', 'f':
+		return jinja.NewBool(t.Bool()), nil
 	}
 	return jinja.None(), nil
 }
 
-func decodeList(d *json.Decoder) (jinja.Value, error) {
+func decodeList(d *jsontext.Decoder) (jinja.Value, error) {
 	var items []jinja.Value
-	for d.More() {
+	for d.PeekKind() != ']' {
 		v, err := decodeOrdered(d)
 		if err != nil {
 			return v, err
@@ -210,25 +210,27 @@ func decodeList(d *json.Decoder) (jinja.Value, error) {
 		items = append(items, v)
 	}
 
-	_, err := d.Token()
+	_, err := d.ReadToken()
 	return jinja.NewList(items), err
 }
 
-func decodeDict(d *json.Decoder) (jinja.Value, error) {
+func decodeDict(d *jsontext.Decoder) (jinja.Value, error) {
 	dict := jinja.NewDict()
 	inner := dict.AsDict()
-	for d.More() {
-		key, err := d.Token()
+	for d.PeekKind() != '}' {
+		keyToken, err := d.ReadToken()
 		if err != nil {
 			return dict, err
 		}
+		key := keyToken.String() // the next read voids the token
+
 		v, err := decodeOrdered(d)
 		if err != nil {
 			return dict, err
 		}
-		inner.Set(fmt.Sprint(key), v)
+		inner.Set(key, v)
 	}
 
-	_, err := d.Token()
+	_, err := d.ReadToken()
 	return dict, err
 }

@@ -224,7 +224,12 @@ func withField(object json.RawMessage, name string, v any) json.RawMessage {
 }
 
 func jsonArray(values []json.RawMessage) json.RawMessage {
-	text := []byte{'['}
+	numBytes := len("[]")
+	for _, v := range values {
+		numBytes += len(v) + len(",")
+	}
+
+	text := append(make([]byte, 0, numBytes), '[')
 	for i, v := range values {
 		if i > 0 {
 			text = append(text, ',')

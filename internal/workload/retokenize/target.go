@@ -29,6 +29,7 @@ type Target struct {
 	Reject  bool   // skip tasks with a rejected call instead of failing
 
 	model        *tokenize.Model
+	memo         *tokenize.Memo // for all tasks, since a log has each turn of a conversation in a task of its own
 	transcript   *tokenize.Transcript
 	templateGaps templateGaps
 	endOfTurn    string // what the template writes after a reply
@@ -72,6 +73,7 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 	return &Target{
 		Context:      context,
 		model:        model,
+		memo:         new(tokenize.Memo),
 		transcript:   transcript,
 		templateGaps: probeTemplate(transcript),
 		endOfTurn:    endOfTurn(transcript),

@@ -61,14 +61,13 @@ type taskConverter struct {
 	stats             TaskStats
 	conversationsByID map[string]*conversation
 	nodeIndexByID     map[string]int32 // of the calls converted so far
-	memo              tokenize.Memo
 }
 
 // Task returns a retokenized copy of source, or nil if any of its calls is rejected.
 func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
 	converter := &taskConverter{
 		Target: t, task: source.Clone(), stats: TaskStats{Task: source.ID},
-		conversationsByID: map[string]*conversation{}, nodeIndexByID: map[string]int32{}, memo: tokenize.Memo{},
+		conversationsByID: map[string]*conversation{}, nodeIndexByID: map[string]int32{},
 	}
 
 	stats := &converter.stats
