@@ -121,6 +121,7 @@ func allWorkloads() []workload {
 		defaultSearches(),
 		draftSearches(),
 		agentSizing(),
+		textLogWorkloads(),
 		shortTaskSizing(),
 		repeatedWork(),
 		largeSearches(),
