@@ -214,10 +214,11 @@ func TestAMarginThatCannotBeTriedIsLeftOut(t *testing.T) {
 	var a Answer
 	a.Target = s.Space().Scope().Lab.Target
 
-	found, err := bisectHeadroom(t.Context(), s, best, &a)
+	found, err := searchHeadroom(t.Context(), search.TrafficSources{Checks: s}, search.AllLoads(best), best, &a)
 
 	expect.Says(t, err, wordsOf(found), "With 5 % more traffic: ")
 	expect.Equal(t, "headroom", a.Headroom, nil)
+	expect.Equal(t, "bound", a.HeadroomIsBound, false)
 	expect.Equal(t, "loads", len(a.Loads), 0)
 }
 

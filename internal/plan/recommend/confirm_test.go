@@ -102,7 +102,7 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 	once := newAnswer(s.space, 0)
 	given := search.New(s.space)
 	best, _ := given.Try(t.Context(), space.Smallest(s.space.Shapes()[0]))
-	if _, err := bisectHeadroom(t.Context(), given, best, once); err != nil {
+	if _, err := narrowHeadroom(t.Context(), given, search.AllLoads(best), best, once); err != nil {
 		t.Fatal(err)
 	}
 

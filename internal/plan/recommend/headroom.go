@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/plan/recommend/search"
@@ -15,15 +16,63 @@ import (
 	"github.com/reprise-sim/reprise/internal/workload"
 )
 
-// findHeadroom finds how much more traffic the best fleet takes: first on the given traffic, and then on its copies.
+// findHeadroom finds how much more traffic the best fleet takes.
 func findHeadroom(
 	ctx context.Context, settled *search.Settled, best *search.Outcome, answer *Answer,
 ) (metrics.Findings, error) {
-	findings, err := bisectHeadroom(ctx, settled.Uses().Checks, best, answer)
-	if err != nil || settled.Uses().Headroom == nil || answer.Headroom == nil {
+	arrival := &best.Point.Plan.Arrival
+	if isBurst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; isBurst {
+		return nil, nil
+	}
+	if !best.Reached() { // the findings of the best fleet say why
+		return nil, nil
+	}
+
+	uses := settled.Uses()
+	if loads, isCovered := settled.LoadsAboveMargin(best); isCovered {
+		findings, err := searchHeadroom(ctx, uses, loads, best, answer)
+		if err != nil || optional.Or(answer.Headroom, 0) > 1 {
+			return findings, err
+		}
+
+		holds, err := tryCoveredLoad(ctx, uses, loads.Held/100, best, answer)
+		if err != nil || holds {
+			return findings, err
+		}
+	}
+	return searchHeadroom(ctx, uses, search.AllLoads(best), best, answer)
+}
+
+// searchHeadroom finds the highest of some loads that holds: first on the given traffic, and then on its copies. It replaces
+// the result of an earlier search.
+func searchHeadroom(
+	ctx context.Context, uses search.TrafficSources, loads search.LoadRange, best *search.Outcome, answer *Answer,
+) (metrics.Findings, error) {
+	answer.Loads = nil
+	answer.addLoad(1, best.Trial)
+
+	findings, err := narrowHeadroom(ctx, uses.Checks, loads, best, answer)
+	if err != nil || uses.Headroom == nil || answer.Headroom == nil {
 		return findings, err
 	}
-	return findings, confirmHeadroom(ctx, settled.Uses(), best, answer)
+	return findings, confirmHeadroom(ctx, uses, loads, best, answer)
+}
+
+// tryCoveredLoad records the load that the margin covers as the headroom, and reports whether it holds. The winner's
+// confirmation stands in for its copies. It still needs a run, because some times do not scale with the servers' speed,
+// such as a user's pauses.
+func tryCoveredLoad(
+	ctx context.Context, uses search.TrafficSources, factor float64, best *search.Outcome, answer *Answer,
+) (bool, error) {
+	answer.addLoad(1, best.Trial) // an inconclusive miss has removed it
+	for _, s := range []*search.Search{uses.Checks, uses.BeforeCopies} {
+		t, err := s.Scaled(ctx, best.Base, factor)
+		if err != nil || !t.Meets(&answer.Target) || !t.Reached() {
+			return false, err
+		}
+		answer.addLoad(factor, t)
+	}
+	return true, nil
 }
 
 // percentOf converts a load factor to a rounded percentage, since the headroom's steps are whole percentages.
@@ -31,8 +80,10 @@ func percentOf(factor float64) float64 { return math.Round(100 * factor) }
 
 // confirmHeadroom lowers the headroom to the highest load that also holds on the copies. It first tries the highest
 // load that has passed, or the lowest step if the runs have many copies, and then bisects.
-func confirmHeadroom(ctx context.Context, uses search.TrafficSources, best *search.Outcome, answer *Answer) error {
-	bracket := sweep.NewHeadroom(search.HeadroomStep)
+func confirmHeadroom(
+	ctx context.Context, uses search.TrafficSources, loads search.LoadRange, best *search.Outcome, answer *Answer,
+) error {
+	bracket := loads.Bracket()
 	first := percentOf(*answer.Headroom)
 	bracket.Grid = slices.DeleteFunc(bracket.Grid, func(percent float64) bool { return percent > first })
 	if len(bracket.Grid) == 0 {
@@ -40,6 +91,9 @@ func confirmHeadroom(ctx context.Context, uses search.TrafficSources, best *sear
 	}
 	if uses.Headroom.HasManyCopies() {
 		first = bracket.Grid[0]
+	}
+	if loads.StepsDown {
+		bracket.Propose = func() float64 { return bracket.Fails - search.HeadroomStep }
 	}
 
 	return bracket.Narrow(first, func(percent float64) (sweep.Verdict, error) {
@@ -64,22 +118,14 @@ func confirmHeadroom(ctx context.Context, uses search.TrafficSources, best *sear
 	})
 }
 
-// bisectHeadroom finds the highest load at which the best fleet passes, up to twice the given load. A trial counts as a
-// pass only if it really reached the requested load.
-func bisectHeadroom(
-	ctx context.Context, s *search.Search, best *search.Outcome, answer *Answer,
+// narrowHeadroom finds the highest of some loads at which the best fleet passes. A trial counts as a pass only if it really
+// reached the requested load.
+func narrowHeadroom(
+	ctx context.Context, s *search.Search, loads search.LoadRange, best *search.Outcome, answer *Answer,
 ) (findings metrics.Findings, err error) {
-	arrival, target := &best.Point.Plan.Arrival, &answer.Target
-	if isBurst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; isBurst {
-		return nil, nil
-	}
-	if !best.Reached() { // the findings of the best fleet say why
-		return nil, nil
-	}
-
-	answer.addLoad(1, best.Trial)
+	target := &answer.Target
 	var miss *study.Trial // at the lowest load that has not held
-	bracket, err := s.BisectLoad(best, func(percent float64) (sweep.Verdict, error) {
+	bracket, err := s.BisectLoad(best, loads, func(percent float64) (sweep.Verdict, error) {
 		t, err := s.Scaled(ctx, best.Base, percent/100)
 		if err != nil || !t.Meets(target) || !t.Reached() {
 			miss = t
@@ -100,6 +146,7 @@ func bisectHeadroom(
 		answer.addLoad(bracket.Fails/100, miss)
 	} else if len(answer.Loads) == 1 {
 		answer.Headroom, answer.Loads = nil, []study.Load{}
+		answer.HeadroomIsBound = false
 	}
 	return findings, nil
 }
@@ -135,6 +182,7 @@ func (a *Answer) addLoad(factor float64, t *study.Trial) {
 			a.Headroom = &l.Factor
 		}
 	}
+	a.HeadroomIsBound = a.Loads[len(a.Loads)-1].Meets
 }
 
 // checkCommonStart warns if a cheaper fleet misses the target only because a closed loop starts all its slots at once.

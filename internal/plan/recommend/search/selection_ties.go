@@ -165,7 +165,7 @@ func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*fi
 	if len(others) == 0 {
 		return false, nil
 	}
-	b, err := s.BisectLoad(incumbent.Outcome, func(load float64) (sweep.Verdict, error) {
+	b, err := s.BisectLoad(incumbent.Outcome, AllLoads(incumbent.Outcome), func(load float64) (sweep.Verdict, error) {
 		passes, err := s.passesAt(ctx, incumbent, int(load))
 		return sweep.VerdictOf(passes), err
 	})

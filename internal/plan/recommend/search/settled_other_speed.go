@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
@@ -58,24 +59,30 @@ func (st *Settled) SearchWider(ctx context.Context, speed OtherSpeed, best, chea
 	return st.cheaperAtSpeed(ctx, speed, found.Candidate, best, cheapest)
 }
 
-// keepsLayouts reports whether the search of all shapes is skipped, because it would take long. That needs a brief
-// answer on heavy traffic, such as 12,000 short calls, or 5,000 calls of agents with 50,000 prompt tokens each.
+// keepsLayouts reports whether the search of all shapes is skipped, because it would take long. That needs a sparing answer.
 //
-// The slower fleet must also have the best fleet's shape, which its row then says, and exceed [minCostAt] by at most a
-// quarter. If 14 GPUs win, servers that are 25 % slower need at least 17, so up to 21 are accepted.
+// The fleet must also have the best fleet's shape, and a size that the speed explains. Otherwise a limit on latency decides,
+// which another layout may meet far more cheaply. A slower fleet may exceed [minCostAt] by a quarter: if 14 GPUs win, servers
+// that are 25 % slower need at least 17, so up to 21 are accepted.
 func (st *Settled) keepsLayouts(speed OtherSpeed, best, cheapest *Outcome) bool {
-	const (
-		manyCalls        = 10_000
-		manyPromptTokens = 100e6
-		maxCostFactor    = 1.25
-	)
-	isHeavy := st.callsPerCopy > manyCalls || st.promptTokensPerCopy > manyPromptTokens
-	if cheapest == nil || !st.isBrief || !isHeavy {
+	const maxCostFactor = 1.25
+	if cheapest == nil || !st.isSparing() || len(Changes(cheapest.Shape, best.Shape)) > 0 {
 		return false
 	}
 
-	hasSameShape := len(Changes(cheapest.Shape, best.Shape)) == 0
-	return hasSameShape && cheapest.Cost() <= maxCostFactor*minCostAt(speed.Slowdown, best.Candidate)
+	if speed.Slowdown <= 1 {
+		return best.Cost() <= grownBy(1+st.effort.Margin, cheapest.Candidate).Cost()
+	}
+	return cheapest.Cost() <= maxCostFactor*minCostAt(speed.Slowdown, best.Candidate)
+}
+
+// grownBy returns a candidate with each pool multiplied by a factor, and rounded up.
+func grownBy(factor float64, c space.Candidate) space.Candidate {
+	const rounding = 1e-9
+	for pool, n := range c.Counts {
+		c = c.With(pool, int(math.Ceil(float64(float64(n)*factor)-rounding)))
+	}
+	return c
 }
 
 // shapesThatMayFit returns the shapes whose cell may have a fleet within a limit after a slowdown. Each cell keeps the

@@ -27,6 +27,7 @@ func TestSlowerServersNeedMoreThanTheWorkOfOneGPUFewer(t *testing.T) {
 func TestOnlyABriefAnswerOnHeavyTrafficKeepsItsLayouts(t *testing.T) {
 	q, oneGPU, twoGPUs := burstQuestion(t, 1)
 	settled := settledOn(q)
+	settled.effort.Margin = 0.15 // it explains 14 GPUs in place of 12, but not in place of 11
 	passing := func(shape *space.Shape, instances int) *Outcome {
 		return outcomeAttaining(shape.WithCounts(instances), 1)
 	}
@@ -37,14 +38,17 @@ func TestOnlyABriefAnswerOnHeavyTrafficKeepsItsLayouts(t *testing.T) {
 		isFull, isLight, losesMargin, isKept bool
 		promptTokens                         float64
 	}{
-		"within a quarter of the bound": {cheapest: passing(oneGPU, 21), isKept: true},
-		"further from the bound":        {cheapest: passing(oneGPU, 22)},
-		"another shape":                 {cheapest: passing(twoGPUs, 9)},
-		"no fleet":                      {},
-		"a full answer":                 {cheapest: passing(oneGPU, 18), isFull: true},
-		"light traffic":                 {cheapest: passing(oneGPU, 18), isLight: true},
-		"few calls with long prompts":   {cheapest: passing(oneGPU, 18), isLight: true, promptTokens: 101e6, isKept: true},
-		"a lost margin":                 {cheapest: passing(oneGPU, 12), losesMargin: true},
+		"within a quarter of the bound":  {cheapest: passing(oneGPU, 21), isKept: true},
+		"further from the bound":         {cheapest: passing(oneGPU, 22)},
+		"another shape":                  {cheapest: passing(twoGPUs, 9)},
+		"no fleet":                       {},
+		"a full answer":                  {cheapest: passing(oneGPU, 18), isFull: true},
+		"light traffic":                  {cheapest: passing(oneGPU, 18), isLight: true},
+		"few calls with long prompts":    {cheapest: passing(oneGPU, 18), isLight: true, promptTokens: 101e6, isKept: true},
+		"a lost margin":                  {cheapest: passing(oneGPU, 12), losesMargin: true, isKept: true},
+		"a lost margin on light traffic": {cheapest: passing(oneGPU, 12), losesMargin: true, isLight: true},
+		"a lost margin that saves more":  {cheapest: passing(oneGPU, 11), losesMargin: true},
+		"a lost margin in another shape": {cheapest: passing(twoGPUs, 6), losesMargin: true},
 	} {
 		settled.isBrief = !c.isFull
 		settled.promptTokensPerCopy = c.promptTokens

@@ -18,7 +18,8 @@ func (st *Settled) MovesAnswer(
 	if !sensitivity.Harder {
 		limit = limit.clearlyBelow(best)
 	}
-	sizing, err := st.sizeUnder(ctx, sensitivity, best, sizeAtTolerance(best.Candidate, sensitivity.Harder), limit)
+	probe := sizeAtTolerance(best.Candidate, sensitivity.Harder)
+	sizing, err := st.forCasesOfWinner().sizeUnder(ctx, sensitivity, best, probe, limit)
 	if sizing == nil {
 		return nil, err
 	}

@@ -89,3 +89,30 @@ func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCasesOfASparingAnswerSkipCopiesThatBarelyRaisedTheCost(t *testing.T) {
+	q := newQuestion(gridSpace(t, smallLayout, 200, 1000), Effort{})
+	best, err := q.baseSearch.Try(t.Context(), q.space.Shapes()[0].WithCounts(2))
+	expect.NoError(t, err)
+
+	for name, c := range map[string]struct {
+		isFull, isLargeRise   bool
+		ownCopies, wantCopies int
+	}{
+		"a small rise":               {},
+		"a large rise":               {isLargeRise: true, wantCopies: 3},
+		"a full answer":              {isFull: true, wantCopies: 3},
+		"a case with its own copies": {ownCopies: 2, wantCopies: 2},
+	} {
+		settled := sparingOn(q, 0)
+		settled.isBrief = !c.isFull
+		settled.searchedAgain = c.isLargeRise
+		settled.stages = []*Search{onCopies(q, 3)}
+		settled.lastFailedStage = 1
+		sensitivity := &sweep.SensitivityCase{Copies: sweep.Repetition{Copies: c.ownCopies}}
+
+		caseSearch := settled.forCasesOfWinner().Under(sensitivity, best)
+
+		expect.Equal(t, name, caseSearch.traffic.Copies.Copies, c.wantCopies)
+	}
+}
