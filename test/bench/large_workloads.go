@@ -270,6 +270,19 @@ func largeSearches() []workload {
 	}
 }
 
+// sparingSearches have a margin, and runs so costly that the rows beside the answer get fewer of them. The first finds
+// a single pool of 11 instances, and the others a P/D fleet of 13.
+func sparingSearches() []workload {
+	const ask = "recommend --jobs 1 "
+	onePool := commandArgs(ask + "--model qwen3.5-27b --gpu h200 --input 1500 --output 300 --rate 42 --slo ttft<=2s,tpot<=80ms")
+	split := commandArgs(ask + "--model qwen3-8b --gpu h100 --input 1000 --output 200 --rate 220 --slo p95_ttft<=1s,p95_tpot<=40ms")
+	return []workload{
+		{name: "ask-large-pool", command: onePool, printsScreen: true, comparesOnce: true},
+		{name: "ask-large-split", command: split, printsScreen: true, comparesOnce: true},
+		{name: "ask-large-split-json", command: split, comparesOnce: true},
+	}
+}
+
 // unsharedPrompts are a simulation and a search from stated numbers, in which no prompts share a prefix.
 func unsharedPrompts() []workload {
 	const traffic = "--input 2000 --output 250 --rate 40 --model llama-3.3-70b --gpu h100 "

@@ -125,6 +125,7 @@ func allWorkloads() []workload {
 		shortTaskSizing(),
 		repeatedWork(),
 		largeSearches(),
+		sparingSearches(),
 		unsharedPrompts(),
 		decodeQueues(),
 		hybridWorkloads(chat),
