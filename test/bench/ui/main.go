@@ -40,15 +40,21 @@ const (
 )
 
 var (
-	stageNames   = [numStages]string{"verdict", "first points", "knee", "band"}
-	stageLimitsS = [numStages]float64{0.25, 0.5, 2, 3.5}
+	stageNames = [numStages]string{"verdict", "first points", "knee", "band"}
+
+	oneInstanceLimitsS = [numStages]float64{0.25, 0.5, 2, 3.5}
+	largeFleetLimitsS  = [numStages]float64{1, 1.5, 15, 35}
 )
 
 // setups change the example with which the page opens: 4 requests a second, of 1,000 tokens in and 200 out.
-var setups = []struct{ name, form string }{
-	{"Llama 8B, 1 H100", "model=llama-3.1-8b&a.tp=1"},
-	{"Llama 70B, 4 H100", "model=llama-3.1-70b&a.tp=4"},
-	{"DeepSeek-V3, 8 H200", "model=deepseek-v3&a.gpu=h200-sxm&a.tp=8"},
+var setups = []struct {
+	name, form string
+	limitsS    [numStages]float64
+}{
+	{"Llama 8B, 1 H100", "model=llama-3.1-8b&a.tp=1", oneInstanceLimitsS},
+	{"Llama 70B, 4 H100", "model=llama-3.1-70b&a.tp=4", oneInstanceLimitsS},
+	{"DeepSeek-V3, 8 H200", "model=deepseek-v3&a.gpu=h200-sxm&a.tp=8", oneInstanceLimitsS},
+	{"Qwen3 14B, 32 H100", "model=qwen3-14b&load=60&a.tp=4&a.instances=8", largeFleetLimitsS},
 }
 
 func main() {
@@ -68,8 +74,8 @@ func main() {
 		for stage, samples := range seconds {
 			median := slices.Sorted(slices.Values(samples))[len(samples)/2]
 			cells = append(cells, fmt.Sprintf("%.2f", median))
-			if median > stageLimitsS[stage] {
-				late = append(late, fmt.Sprintf("%s: %s: over %v s", s.name, stageNames[stage], stageLimitsS[stage]))
+			if median > s.limitsS[stage] {
+				late = append(late, fmt.Sprintf("%s: %s: over %v s", s.name, stageNames[stage], s.limitsS[stage]))
 			}
 		}
 		printRow(s.name, cells)
