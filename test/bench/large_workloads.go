@@ -359,3 +359,11 @@ func agentSizing() []workload {
 		"recommend --users 50 --model kimi-k2.5 --gpu h200-sxm --slo ttft<=5s,tpot<=50ms --attain 95% --jobs 2")
 	return []workload{{name: "ask-kimi-agents", command: append(ask, agentFiles...), printsScreen: true}}
 }
+
+// pageAnswer is the command with which reprise ui answers for a large fleet. The folder ui times that answer's stages.
+func pageAnswer() []workload {
+	const fleet = "--model qwen3-14b --gpu h100 --tp 4 --instances 8 "
+	const question = "--input 1000 --output 200 --slo ttft<=2s,tpot<=50ms --attain 95% --vary rate=60,max --model-error 25%"
+	command := commandArgs("sweep --jobs 1 " + fleet + question)
+	return []workload{{name: "page-large-fleet", command: command, printsScreen: true, comparesOnce: true}}
+}

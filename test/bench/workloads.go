@@ -126,6 +126,7 @@ func allWorkloads() []workload {
 		repeatedWork(),
 		largeSearches(),
 		sparingSearches(),
+		pageAnswer(),
 		unsharedPrompts(),
 		decodeQueues(),
 		hybridWorkloads(chat),
