@@ -10,11 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// loggedSpeed is what the times in the form's request logs show of the first setup. It is zero unless they miss the SLO.
-// Nothing says that this setup has written the logs, so they contradict no setup.
+// loggedSpeed is what the times in the form's request logs show of the first setup. Nothing says that this setup has
+// written the logs, so they contradict no setup.
 type loggedSpeed struct {
-	missed    *study.MissedLog
-	tpotRatio float64 // the median in the logs, divided by the simulated one; 0 if unknown
+	missed    *study.MissedLog // nil unless the times miss the SLO
+	tpotRatio float64          // the median in the logs, divided by the simulated one; 0 if unknown
 }
 
 // compareLog simulates the first setup at the recorded load, if a log has measured times.
@@ -35,7 +35,7 @@ func (s *Server) compareLog(ctx context.Context, form *checkedForm) loggedSpeed 
 
 	sla := metrics.SLA{Attain: summary.SLA.Attain}
 	speed := loggedSpeed{missed: study.MissedLogOf(summary.Logged, sla.Share())}
-	if speed.missed != nil && summary.Logged.TPOT != nil {
+	if summary.Logged != nil && summary.Logged.TPOT != nil {
 		speed.tpotRatio = summary.Logged.TPOT.MeasuredMs / summary.Logged.TPOT.SimulatedMs
 	}
 	return speed
@@ -72,6 +72,13 @@ func (s *Server) fitLog(ctx context.Context, form *checkedForm, speed measuredSp
 	speed.offer.file, _ = s.runFit(ctx, cmd) // a refused fit has no kind
 	os.Remove(speed.offer.file.path)
 	return speed
+}
+
+// leavesLogToSearch reports whether a setup's search must judge the logs' speed itself. Its files describe today's fleet,
+// which logs that meet the SLO may prove, and a stated margin would not give way to that proof.
+func (cf *checkedForm) leavesLogToSearch(setup *setupResult) bool {
+	speed := &cf.speed
+	return speed.source == yourLog && speed.log.missed == nil && setup == speed.setup && cf.hasDeploymentFile(setup.letter)
 }
 
 // isMissedInLog reports whether a setup may have written logs that miss the SLO, although its simulation meets it.

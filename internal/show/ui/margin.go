@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/plan/recommend"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -91,9 +92,10 @@ func (s *Server) searchWithMargin(ctx context.Context, search *fleetSearch, onEv
 	}
 }
 
-// forgetSlowdownWithin drops the form's slowdown if a margin of another origin is as large.
+// forgetSlowdownWithin drops the form's slowdown if a margin of another origin is as large. Without a fit, the ratio
+// of the TPOTs stands in for the fitted factor, which would be smaller.
 func (s *fleetSearch) forgetSlowdownWithin(margin float64) {
-	if m := s.slowdown; m != nil && m.Margin != nil && *m.Margin <= margin {
+	if m := s.slowdown; m != nil && optional.Or(m.Margin, m.TPOTRatio-1) <= margin {
 		s.slowdown = nil
 	}
 }

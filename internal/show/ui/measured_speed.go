@@ -118,7 +118,7 @@ func (r *setupResult) engine(form *checkedForm) string {
 // terminal, they count for the measured model on every GPU and engine.
 func (cf *checkedForm) slowdownFor(setup *setupResult) *study.MeasuredSlowdown {
 	speed := &cf.speed
-	if speed.source == "" || !cf.haveSameModel(setup, speed.setup) {
+	if speed.source == "" || !cf.haveSameModel(setup, speed.setup) || cf.leavesLogToSearch(setup) {
 		return nil
 	}
 

@@ -120,7 +120,11 @@ func TestTheSearchAllowsForASlowerMeasurementOrSaysThatItDoesNot(t *testing.T) {
 			margins: []string{"33%"}, want: meets + "*The margin comes from your log",
 		},
 		{
-			name: "a log that meets the SLO", measurement: fakeMeasurement{logged: "0.96", tpotRatio: 2, factor: 1.33},
+			name: "a slower log of a fleet with room to spare", measurement: fakeMeasurement{logged: "1", tpotRatio: 2, factor: 1.33},
+			margins: []string{"33%"}, want: meets + "*The margin comes from your log",
+		},
+		{
+			name: "a log as predicted", measurement: fakeMeasurement{logged: "1", tpotRatio: 1.1},
 			margins: []string{""}, want: meets,
 		},
 		{
@@ -147,6 +151,10 @@ func TestTheSearchAllowsForASlowerMeasurementOrSaysThatItDoesNot(t *testing.T) {
 			name: "a larger margin is entered", measurement: fakeMeasurement{tpotRatio: 1.8, factor: 1.6}, entered: "70",
 			margins: []string{"70%"}, want: meets,
 		},
+		{
+			name: "refused, but within the entered margin", measurement: fakeMeasurement{tpotRatio: 1.3}, entered: "50",
+			margins: []string{"50%"}, want: meets,
+		},
 	} {
 		s := startServer(t, c.measurement.run)
 		form := s.formAfterDrop("a.gpu=l4&a.instances=1&margin="+c.entered, "a measurement")
@@ -168,6 +176,18 @@ func TestALogIsFittedOnlyToAFleetWhoseSizeTheUserHasGiven(t *testing.T) {
 
 		expect.Equal(t, query+": margins", s.searchedMargins(), []string{want})
 		expect.Equal(t, query+": asks for the fleet", strings.Contains(text, hint), want == "")
+	}
+}
+
+func TestALogThatMayProveADeploymentIsLeftToItsSearch(t *testing.T) {
+	const compose = "services:\n  vllm:\n    image: vllm/vllm-openai\n    command: --model Qwen/Qwen3-32B\n"
+	for attainment, want := range map[string]string{"1": "", "0.03": "33%"} {
+		s := startServer(t, fakeMeasurement{logged: attainment, tpotRatio: 2, factor: 1.33}.run)
+		_, id := s.dropFile("compose.yaml", compose)
+
+		s.postForm("/fleet", append(s.formAfterDrop("a.gpu=l4", "a log"), "a.files", id)...)
+
+		expect.Equal(t, attainment+": margins", s.searchedMargins(), []string{want})
 	}
 }
 
