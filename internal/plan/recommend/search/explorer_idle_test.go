@@ -30,12 +30,17 @@ func assumedSpace(t *testing.T, set ...string) *space.Space {
 
 func spaceOfSettings(t *testing.T, axes sweep.Grid, common []string, set ...string) *space.Space {
 	t.Helper()
-	base, err := config.LoadBase(config.Sources{Set: slices.Concat(common, set)})
+	return spaceUpTo(t, 32, axes, slices.Concat(common, set))
+}
+
+func spaceUpTo(t *testing.T, maxGPUs int, axes sweep.Grid, set []string) *space.Space {
+	t.Helper()
+	base, err := config.LoadBase(config.Sources{Set: set})
 	expect.NoError(t, err)
 	builder := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 0.99}, Excerpts: true}
 	expect.NoError(t, builder.Open(base, nil))
 
-	scope, err := space.NewScope(builder, space.Constraints{Base: base, Axes: axes, MaxGPUs: 32})
+	scope, err := space.NewScope(builder, space.Constraints{Base: base, Axes: axes, MaxGPUs: maxGPUs})
 	expect.NoError(t, err)
 	sp, err := scope.List(t.Context(), nil)
 	expect.NoError(t, err)
@@ -93,6 +98,26 @@ func TestAnIdleMissNamesTheFastestLayoutUnderAnyLoad(t *testing.T) {
 		expect.Says(t, name, fmt.Sprint(answer.Findings), "p99 TTFT is 200 ms (limit 150 ms).")
 		expect.Says(t, name, fmt.Sprint(answer.Findings), "The best result is with prefill_ms 200.")
 	}
+}
+
+func TestTheClosestLayoutIsNotCalledTheBestIfAnotherDoesBetterWhenIdle(t *testing.T) {
+	slow.Skip(t)
+	// An idle TP4 meets the limit on TPOT, and an idle TP2 does not. Two instances of TP4 cannot keep up with the load.
+	layoutWith := func(numGPUs int) keys.Value {
+		return keys.Value{Label: fmt.Sprint("tp", numGPUs), Set: []keys.Assignment{space.Assign(tunable.TensorParallel, numGPUs)}}
+	}
+	sp := spaceUpTo(t, 8, sweep.Grid{{Name: "layout", Values: []keys.Value{layoutWith(2), layoutWith(4)}}}, []string{
+		"latency={model_name: qwen3-32b, gpu: l40s}", "trace={input: 2000, output: 300}", "arrival.rate=2",
+		"sla={ttft_ms: 1000, itl_ms: 30}",
+	})
+	var answer study.Recommendation
+
+	_, err := NewSelection(sp, Effort{}).Run(t.Context(), 0, &answer)
+
+	expect.NoError(t, err)
+	expect.Says(t, "the finding", fmt.Sprint(answer.Findings),
+		"on the layout that came closest, p99 TPOT*best result is on l40s TP2*does better on l40s TP4, where p99 TTFT")
+	expect.Equal(t, "decodes too slowly", answer.DecodesTooSlowly, false)
 }
 
 func TestAnIdleMissOfOneClientCoversTheLargerTokenBudgets(t *testing.T) {

@@ -25,13 +25,14 @@ func idleRemedies(metric string, idle *Outcome) string {
 	return advice.ForIdleServer(metric, speculates)
 }
 
-// explainByIdleRun adds a finding to an answer without a fleet, if even idle servers miss the target. It is about the
-// layout of the closest fleet.
+// explainByIdleRun adds a finding to an answer without a fleet, if even idle servers miss the target. It opens with the
+// layout of the closest fleet. Another layout may do better when idle, since its few instances may be overloaded. Its miss
+// is the one that no further GPUs would end, so the remedies are for that.
 func (sel *Selection) explainByIdleRun(ctx context.Context, answer *study.Recommendation) error {
 	if answer.Findings.Of(metrics.Void) != nil {
 		return nil
 	}
-	nearest, err := sel.idleMissOfClosest(ctx)
+	nearest, ofClosest, err := sel.idleMisses(ctx)
 	if err != nil || nearest == nil {
 		return err
 	}
@@ -45,14 +46,17 @@ func (sel *Selection) explainByIdleRun(ctx context.Context, answer *study.Recomm
 		consequence = ", so more instances cannot help"
 	}
 
-	metric, miss := describeMiss(nearest, &sel.scope.Lab.Target)
-	if !traffic.Assumed && nearest.Calls == sweep.MaxIdleLogCalls {
-		miss += " in the first " + human.Counted(nearest.Calls, "request")
+	metric, nearestMiss := sel.describeIdleMiss(nearest)
+	layout, betterLayout := "the best layout that was tried", ""
+	if ofClosest != nearest {
+		layout = "the layout that came closest"
+		betterLayout = " An idle server does better" + onLayout(nearest) + ", where " + nearestMiss + "."
 	}
 
-	evidence := "Even with one " + unit + " at a time on the best layout that was tried, " + miss
-	shown := nearest
-	if !sel.isBound(nearest) {
+	_, miss := sel.describeIdleMiss(ofClosest)
+	evidence := "Even with one " + unit + " at a time on " + layout + ", " + miss
+	shown := ofClosest
+	if !sel.isBound(ofClosest) {
 		shown = sel.closest
 		_, miss = describeMiss(shown, &sel.scope.Lab.Target)
 		evidence = "On the closest fleet, which has " + human.Counted(shown.NumGPUs(), "GPU") + ", " + miss
@@ -71,10 +75,19 @@ func (sel *Selection) explainByIdleRun(ctx context.Context, answer *study.Recomm
 
 	// The answer's first line quotes the first sentence.
 	answer.Findings.Add("target_out_of_reach",
-		"%s. Every layout that was searched misses the SLO when idle%s.%s Relax the limit, or try %s.",
-		evidence, consequence, best, remedies)
+		"%s. Every layout that was searched misses the SLO when idle%s.%s%s Relax the limit, or try %s.",
+		evidence, consequence, best, betterLayout, remedies)
 	answer.DecodesTooSlowly = metric == "tpot" || metric == "itl"
 	return nil
+}
+
+// describeIdleMiss is [describeMiss] for an idle run, which may cover only the start of a log.
+func (sel *Selection) describeIdleMiss(idle *Outcome) (metric, clause string) {
+	metric, clause = describeMiss(idle, &sel.scope.Lab.Target)
+	if !sel.scope.Traffic.Assumed && idle.Calls == sweep.MaxIdleLogCalls {
+		clause += " in the first " + human.Counted(idle.Calls, "request")
+	}
+	return metric, clause
 }
 
 // isBound reports whether an idle run has the layout of the closest fleet, and no trial has beaten it. Many instances
@@ -100,31 +113,44 @@ func (sel *Selection) hasOnlyNarrowLayouts() bool {
 	return isUsersChoice && !slices.ContainsFunc(sel.space.Shapes(), isWide)
 }
 
-// idleMissOfClosest returns the best idle run of the closest fleet's layout, or of any layout if that had none. It has
-// the speed of the search. The result is nil unless all shapes miss the target.
-func (sel *Selection) idleMissOfClosest(ctx context.Context) (idle *Outcome, err error) {
+// idleMisses returns the best idle run of all, and that of the closest fleet's layout, which is the same one if that layout
+// had none. They have the speed of the search. Both are nil unless all shapes miss the target.
+func (sel *Selection) idleMisses(ctx context.Context) (nearest, ofClosest *Outcome, err error) {
 	builder := sel.scope.Lab
 	slowdown := sel.baseSearch.traffic.Slowdown
-	ofClosest := func(misses []*Outcome) *Outcome {
-		return misses[max(0, slices.IndexFunc(misses, func(o *Outcome) bool { return onLayout(o) == onLayout(sel.closest) }))]
-	}
-
-	if sel.explorer.idleMisses != nil { // those ran on faster servers
-		idle = new(*ofClosest(sel.explorer.idleMisses))
+	atSearchSpeed := func(o *Outcome) (idle *Outcome, err error) {
+		if sel.explorer.idleMisses == nil { // only those ran on faster servers
+			return o, nil
+		}
+		idle = new(*o)
 		idle.Trial, err = builder.RunIdle(ctx, idle.Base, slowdown)
 		return idle, err
 	}
 
-	missesTarget := func(o *Outcome) bool {
-		return o.Objectives.Missed() || !builder.Target.Reaches(optional.Or(o.Attainment, 1))
+	misses := sel.explorer.idleMisses
+	if misses == nil {
+		missesTarget := func(o *Outcome) bool {
+			return o.Objectives.Missed() || !builder.Target.Reaches(optional.Or(o.Attainment, 1))
+		}
+		test := idleTest{search: sel.checks(), slowdown: slowdown, isMiss: missesTarget}
+		misses, err = test.run(ctx)
+	}
+	if misses == nil {
+		return nil, nil, err
 	}
 
-	test := idleTest{search: sel.checks(), slowdown: slowdown, isMiss: missesTarget}
-	misses, err := test.run(ctx)
-	if misses == nil {
-		return nil, err
+	nearest, err = atSearchSpeed(misses[0])
+	closestIndex := slices.IndexFunc(misses, func(o *Outcome) bool { return onLayout(o) == onLayout(sel.closest) })
+	if err != nil || closestIndex <= 0 {
+		return nearest, nearest, err
 	}
-	return ofClosest(misses), nil
+
+	// The order of the faster servers may not hold at this speed.
+	ofClosest, err = atSearchSpeed(misses[closestIndex])
+	if err != nil || sel.baseSearch.compareNearness(ofClosest, nearest) <= 0 {
+		return ofClosest, ofClosest, err
+	}
+	return nearest, ofClosest, nil
 }
 
 // describeMiss returns the metric by which a run misses its target most, and a clause such as "p95 E2E is 5.7 s (limit
