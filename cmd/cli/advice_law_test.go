@@ -90,6 +90,9 @@ var commandsWithAdvice = []string{
 	"simulate --model qwen3-8b --gpu h100 --prefill-instances 1 --decode-instances 1 --isl 4000 --osl 50 --num-prompts 100 --concurrency 8 --set cluster.transfer.gbps=2",
 	"simulate --model qwen3-8b --gpu a100 --instances 2 --router kv_router --input 12000 --output 100 --rate 0.96774 --seed 42 --slo ttft<=5s,tpot<=100ms",
 
+	// The run meets its SLO, but the quarter of an hour with the peak does not.
+	"simulate peak.jsonl --model qwen3-8b --gpu l40s --speedup 0.95 --slo ttft<=5s --attain 70%",
+
 	// These end before the warm-up that they need.
 	"simulate chat.jsonl --model qwen3-8b --gpu h100 --users 12 --duration 40s",
 	"simulate --model qwen3-8b --gpu h100 --input 1000 --output 100 --cached 80% --rate 2 --duration 3m",
@@ -197,6 +200,8 @@ func newAdviceFollower(t *testing.T) *adviceFollower {
 	for _, shape := range []string{
 		"--tasks 200 --turns 4 --think-ms 8000 --input 800 --output 200 --out chat.jsonl",
 		"--tasks 40 --turns 12 --think-ms 1000 --input 1500 --output 80 --out agents.jsonl",
+		"--tasks 3600 --input 6000 --output 50 --out peak.jsonl --set arrival.process=diurnal --set arrival.rate=1" +
+			" --set arrival.period_s=3600 --set arrival.amplitude=0.9",
 	} {
 		_, err := user.output(strings.Fields("trace generate " + shape))
 		expect.NoError(t, err)
