@@ -340,12 +340,12 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 			var why g.Node = g.Map(rec.Search.Excluded, func(e study.Exclusion) g.Node {
 				return paragraph(o.namedFields(search.setupLetter).rewordForPage(e.Reason, e.Advice))
 			})
+			sizeMatters := !rec.Findings.Has("target_out_of_reach") // otherwise that caution says what the headline would
 			if closest := cmp.Or(rec.Closest, rec.Best); closest != nil {
-				sizeMatters := !rec.Findings.Has("target_out_of_reach")
 				why = g.If(sizeMatters, paragraph("The closest is "+closest.System+"."))
 			}
 			outcome := fmt.Sprintf("%s found no fleet of up to %s.", subject, human.Counted(rec.Search.MaxGPUs, "GPU"))
-			if rec.Best == nil && rec.Closest != nil {
+			if rec.Best == nil && rec.Closest != nil && sizeMatters {
 				outcome += " " + studypage.RecommendationHeadline(rec) + "."
 			}
 			nodes = append(nodes,

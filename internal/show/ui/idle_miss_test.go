@@ -24,6 +24,6 @@ func TestNoFleetIsClosestIfIdleServersMiss(t *testing.T) {
 		mustSucceed(t, outcome.renderFailures().Render(&html))
 
 		expect.Equal(t, name+": the closest fleet", strings.Contains(html.String(), "The closest is"), c.namesClosest)
-		expect.Equal(t, name+": the caution", strings.Contains(html.String(), "It is too slow."), true)
+		expect.Equal(t, name+": the caution", strings.Count(strings.ToLower(html.String()), "it is too slow."), 1)
 	}
 }
