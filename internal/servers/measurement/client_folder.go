@@ -3,16 +3,20 @@ package measurement
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/files/tracefolder"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trace"
+	"github.com/reprise-sim/reprise/internal/trace/sheet"
 )
 
 // warmUpPath matches a file whose name has the word, or that lies in a folder whose name begins with it.
@@ -20,8 +24,9 @@ var warmUpPath = lazyregexp.New(`(?i)warm[-_]?up[^/]*$|(^|/)warm[-_]?up`)
 
 // Why a folder's file is skipped.
 const (
-	warmUpReason    = "a warm-up is no run. To read such a file, give its own name"
-	otherFileReason = "it finds no requests with measured times there. To see why, give such a file by its own name"
+	warmUpReason     = "a warm-up is no run. To read such a file, give its own name"
+	failedFileReason = "no request succeeded there. The answer does not cover such a load"
+	otherFileReason  = "it finds no requests with measured times there. To see why, give such a file by its own name"
 )
 
 // withoutWarmUps sets the warm-ups among a folder's files apart, unless all are.
@@ -72,6 +77,14 @@ type clientFile struct {
 	log  trace.Trace
 }
 
+// clientFolder holds the files of a folder, each opened by itself.
+type clientFolder struct {
+	files  []clientFile
+	others []string // they have no measured requests, like a client's settings or its summary
+	failed []string // they have the columns of requests, but all their rows were left out
+	err    error    // of the first file that has requests or may have them, but cannot be read
+}
+
 // sourcesOfClientFolder returns the loads of a folder in which each file is a test of its own: the files state their
 // loads, or have no start times, or have clocks without dates that overlap. For anything else it returns nil.
 func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error) {
@@ -81,16 +94,14 @@ func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error
 	paths, _, _ := tracefolder.Expand([]string{dir}) // the reader of the whole folder reports an error
 	paths, warmUps := withoutWarmUps(dir, paths)
 
-	files, others, err := r.openClientFiles(paths)
-	if len(files) == 0 {
-		return nil, err
-	}
-
-	statesLoad := func(f clientFile) bool { return f.log.Report().LoadTest != nil && !r.OneLog }
+	folder := r.openClientFiles(paths)
+	files := folder.files
 	isUntimed := func(f clientFile) bool { return lacksStarts(f.log) }
-	overlaps := clocksOverlap(files)
-	if !overlaps && !slices.ContainsFunc(files, statesLoad) && !slices.ContainsFunc(files, isUntimed) {
+	if !clocksOverlap(files) && !slices.ContainsFunc(files, isUntimed) && (r.OneLog || !stateLoads(files)) {
 		return nil, nil
+	}
+	if folder.err != nil {
+		return nil, folder.err
 	}
 
 	for _, file := range files {
@@ -102,7 +113,8 @@ func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error
 	}
 
 	noteSkipped(sources, dir, warmUps, warmUpReason)
-	noteSkipped(sources, dir, others, otherFileReason)
+	noteSkipped(sources, dir, folder.failed, failedFileReason)
+	noteSkipped(sources, dir, folder.others, otherFileReason)
 	if len(files) > 1 && slices.ContainsFunc(files, func(f clientFile) bool { return f.log.Report().LoadTest == nil }) {
 		for _, s := range sources {
 			s.addRemark(
@@ -113,13 +125,30 @@ func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error
 	return sources, nil
 }
 
-// openClientFiles opens each file by itself. others have no measured requests, like a client's settings or its summary.
-// It returns no file as soon as one shows that the folder is a log in parts.
-func (r *Reader) openClientFiles(paths []string) (files []clientFile, others []string, err error) {
-	const maxLeadingOthers = 5
+// stateLoads reports whether the files' load columns are those of tests. A service's gauge may stay the same in a short
+// file, so most requests must be in files with loads, and these must have as many rows as the parts of one file.
+func stateLoads(files []clientFile) bool {
+	var numRows, numRowsWithLoad, numParts int
+	for _, file := range files {
+		report := file.log.Report()
+		numRows += report.Rows
+		if report.LoadTest != nil {
+			numRowsWithLoad += report.Rows
+			numParts += len(report.LoadTest.Parts)
+		}
+	}
+	return 2*numRowsWithLoad > numRows && (len(files) == 1 || numRowsWithLoad >= sheet.MinMeanPartRows*numParts)
+}
+
+// openClientFiles returns no file as soon as one shows that the folder is a log in parts.
+func (r *Reader) openClientFiles(paths []string) (folder clientFolder) {
+	// A large folder of other traces must not be read twice. A file that is no trace costs little.
+	const maxLeadingTraces = 5
+	numOtherTraces := 0
+
 	for _, path := range paths {
-		if files == nil && len(others) > maxLeadingOthers {
-			return nil, nil, nil
+		if folder.files == nil && numOtherTraces > maxLeadingTraces {
+			return clientFolder{}
 		}
 
 		isPackedCopy := func(suffix string) bool {
@@ -132,21 +161,50 @@ func (r *Reader) openClientFiles(paths []string) (files []clientFile, others []s
 		}
 
 		log, err := r.openLog(path)
-		_, hasBadRows := errors.AsType[*trace.Refusal](err)
 		switch {
-		case hasBadRows && files != nil:
-			return nil, nil, err
-		case hasBadRows:
-			return nil, nil, nil
-		case err != nil, log.Report().Measured == 0, opensResultTable(path, log), isSingleSummary(log):
-			others = append(others, path)
+		case err != nil && !mayHoldRequests(path, err):
+			folder.others = append(folder.others, path)
+		case errors.Is(err, trace.ErrNoRequests):
+			folder.failed = append(folder.failed, path)
+		case err != nil:
+			folder.err = cmp.Or(folder.err, err)
+			numOtherTraces++
+		case opensResultTable(path, log), isSingleSummary(log):
+			folder.others = append(folder.others, path)
+		case log.Report().Measured == 0:
+			folder.others = append(folder.others, path)
+			numOtherTraces++
 		case !mayBeClientLog(log):
-			return nil, nil, nil
+			return clientFolder{}
 		default:
-			files = append(files, clientFile{path, log})
+			folder.files = append(folder.files, clientFile{path, log})
 		}
 	}
-	return files, others, nil
+	return folder
+}
+
+// mayHoldRequests reports whether a file that the readers have refused with openErr may have rows of requests. Only its
+// beginning can show that it is something else.
+func mayHoldRequests(path string, openErr error) bool {
+	in, err := trace.OpenInput(path)
+	if err != nil {
+		return true
+	}
+	head, _, err := sheet.HeadOf(in)
+	switch {
+	case err != nil:
+		return true
+	case len(head) == 0, errors.Is(openErr, sheet.ErrRowsAreRuns), IsResultTable(head):
+		return false
+	case sheet.WrapsRequests(head, sheet.Columns{}):
+		return true
+	case head[0] == '{' && gjson.ValidBytes(head): // a single object is a summary
+		return false
+	}
+
+	_, hasBadRows := errors.AsType[*trace.Refusal](openErr)
+	isMeasured, _ := sheet.SniffMeasured(head, sheet.Columns{})
+	return hasBadRows || isMeasured
 }
 
 // mayBeClientLog reports whether a trace is a request log that states its loads, or has no wall clock.
@@ -156,15 +214,18 @@ func mayBeClientLog(log trace.Trace) bool {
 	return isLog && (log.Report().LoadTest != nil || !hasWallClock)
 }
 
-// clocksOverlap reports whether one file's requests begin before another's have all started.
+// clocksOverlap reports whether one file's requests begin before another's have all started. A copy of a file does
+// not count.
 func clocksOverlap(files []clientFile) bool {
-	var reports []*trace.Report
+	reportByDigest := map[string]*trace.Report{}
 	for _, file := range files {
 		if report := file.log.Report(); report.Untimed == 0 && file.log.Header().Reading.Unit != "dates" {
-			reports = append(reports, report)
+			reportByDigest[report.Files[0].Digest] = report
 		}
 	}
-	slices.SortFunc(reports, func(a, b *trace.Report) int { return cmp.Compare(a.FirstMs, b.FirstMs) })
+	reports := slices.SortedFunc(maps.Values(reportByDigest), func(a, b *trace.Report) int {
+		return cmp.Compare(a.FirstMs, b.FirstMs)
+	})
 
 	for i := 1; i < len(reports); i++ {
 		if reports[i].FirstMs < reports[i-1].LastMs || reports[i].FirstMs == reports[i-1].FirstMs {

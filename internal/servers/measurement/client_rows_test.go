@@ -149,6 +149,26 @@ var clientFiles = []struct {
 		want:      `FILE:27: concurrency must be a whole number of clients, but is "four"`,
 		isRefused: true,
 	}, {
+		name:      "a bad count among few equal rows",
+		text:      untimedHeader + repeatRows(5, "1"+rowTail) + "1,81,993,500,x\n",
+		want:      "FILE:7: completion_tokens",
+		isRefused: true,
+	}, {
+		name:      "a bad load among few equal rows",
+		text:      untimedHeader + repeatRows(3, "1"+rowTail) + "one" + rowTail + "\n" + repeatRows(2, "1"+rowTail),
+		want:      "FILE:5: concurrency",
+		isRefused: true,
+	}, {
+		name:      "a short row among few equal rows",
+		text:      untimedHeader + "1" + rowTail + "\n1,81\n" + repeatRows(5, "1"+rowTail),
+		want:      "FILE:3: the row has 2 cells",
+		isRefused: true,
+	}, {
+		name:      "a table of five setups, with a mean that is no count",
+		text:      untimedHeader + repeatRows(5, "1"+rowTail+"\n8,81,993,500,50.5"),
+		want:      "a table of results",
+		isRefused: true,
+	}, {
 		name:      "a bad row in a list has its line in the file",
 		text:      "{\n\"concurrency\": 2,\n\"rows\": [\n" + repeatRows(5, listOf(1)[1:len(listOf(1))-1]+",") + `{"completion_tokens":"x"}]}`,
 		want:      "FILE:9: completion_tokens",
@@ -253,6 +273,48 @@ func TestAFolderIsDividedOnlyIfItsFilesAreTests(t *testing.T) {
 			},
 			want: "list of 5 concurrency 2; In DIR, Reprise skips args.json, because " + otherFileReason + ".",
 		}, {
+			name: "summaries with means, and many settings",
+			textByName: map[string]string{
+				"a1.json": `{"a":1}`, "a2.json": `{"a":2}`, "a3.json": `{"a":3}`, "a4.json": `{"a":4}`,
+				"all.csv":  untimedHeader + "2,81,993,500,50.5\n4,81,993,500,50.5\n",
+				"all.json": `{"ttft_ms":81,"prompt_tokens":500,"completion_tokens":50.5}`,
+				"c2.csv":   untimedHeader + repeatRows(5, "2"+rowTail),
+			},
+			want: "list of 5 concurrency 2; In DIR, Reprise skips a1.json, a2.json, a3.json, a4.json, all.csv and all.json, because " +
+				otherFileReason + ".",
+		}, {
+			name: "a file of failures",
+			textByName: map[string]string{
+				"c2.csv":  untimedHeader + repeatRows(5, "2"+rowTail),
+				"c64.csv": "ok," + untimedHeader + repeatRows(12, "false,64,,,,"),
+			},
+			want: "list of 5 concurrency 2; In DIR, Reprise skips c64.csv, because " + failedFileReason + ".",
+		}, {
+			name:       "a copy of a log overlaps nothing",
+			textByName: map[string]string{"a.csv": fromZero(6), "a (1).csv": fromZero(6)},
+			want:       "log of 6",
+		}, {
+			name: "a service's gauge with a file for each request",
+			textByName: map[string]string{
+				"a.csv": timedHeader + "2026-03-09T08:00:00.25Z,1" + rowTail,
+				"b.csv": timedHeader + "2026-03-09T08:00:07.25Z,1" + rowTail,
+			},
+			want: "log of 2",
+		}, {
+			name: "a service's gauge that stays the same in a short file",
+			textByName: map[string]string{
+				"a.csv": timedHeader + repeatRows(9, "#.1,1"+rowTail+"\n#.2,2"+rowTail),
+				"b.csv": timedHeader + repeatRows(5, "1#.5,1"+rowTail),
+			},
+			want: "log of 23",
+		}, {
+			name: "a service's file without prompt lengths",
+			textByName: map[string]string{
+				"a.csv": header + repeatRows(6, "2026-03-09T08:00:#.25Z"+rowTail),
+				"b.csv": header + "2026-03-09T09:00:00.25Z,81,993,,50\n",
+			},
+			want: "log of 7",
+		}, {
 			name:       "a warm-up among results",
 			textByName: map[string]string{"c9.json": result, "warmup.json": result},
 			want:       "list of 8 concurrency 9; In DIR, Reprise skips warmup.json, because " + warmUpReason + ".",
@@ -268,6 +330,25 @@ func TestAFolderIsDividedOnlyIfItsFilesAreTests(t *testing.T) {
 		}
 
 		expect.Equal(t, c.name, strings.ReplaceAll(outline(dir, sheet.Columns{}), dir, "DIR"), c.want)
+	}
+}
+
+func TestADamagedFileOfAFolderIsRefusedWithItsName(t *testing.T) {
+	rows := untimedHeader + repeatRows(40, "4,81,9#,500,50")
+	packed := gzipped(rows)
+
+	for _, c := range []struct{ suffix, text, want string }{
+		{suffix: ".csv.gz", text: packed[:len(packed)-20], want: "cannot be unpacked"},
+		{suffix: ".json", text: `{"concurrency":4,"rows":` + listOf(9)[:500], want: "ends in the middle"},
+		{suffix: ".csv", text: rows + "four" + rowTail, want: "42: concurrency"},
+	} {
+		for _, stem := range []string{"first", "last"} {
+			dir := t.TempDir()
+			expect.NoError(t, os.WriteFile(filepath.Join(dir, "good.csv"), []byte(rows), 0o666))
+			expect.NoError(t, os.WriteFile(filepath.Join(dir, stem+c.suffix), []byte(c.text), 0o666))
+
+			expect.Says(t, stem+c.suffix, outline(dir, sheet.Columns{}), stem+c.suffix+":*"+c.want)
+		}
 	}
 }
 

@@ -49,6 +49,7 @@ var (
 	statisticHeading  = lazyregexp.New(`\b(mean|avg|average|median|p\d+|\d+th)\b`)
 	spreadHeading     = lazyregexp.New(`\b(min|max|std\w*)\b`)
 	inputHeading      = lazyregexp.New(`^(num )?(input|prompt) (tokens|len|length)$`)
+	outputHeading     = lazyregexp.New(`^(num )?(output|completion|generated) (tokens|len|length)$`)
 	throughputHeading = lazyregexp.New(`throughput|tput\b.*\b[tr]ps|吞吐`)
 	requestHeading    = lazyregexp.New(`\b(timestamp|arrival time|(start|end|created)( time| at)?$|req(uest)? ?id|^id$)`)
 )
@@ -84,11 +85,11 @@ func opensResultTable(path string, log trace.Trace) bool {
 		return false
 	}
 
-	const several, many = 5, 10
+	const many = 10
 	if test := report.LoadTest; test != nil {
 		rowsPerLoad := report.Rows / len(test.Parts)
 		hasThroughput := throughputHeading.MatchString(strings.ToLower(strings.Join(report.NotRead, " ")))
-		if rowsPerLoad >= many || (rowsPerLoad >= several && !hasThroughput) {
+		if rowsPerLoad >= many || (rowsPerLoad >= sheet.MinMeanPartRows && !hasThroughput) {
 			return false
 		}
 	}
@@ -112,7 +113,8 @@ func summarizesTTFT(headings []string) bool {
 	return len(ttfts) > 0 && !slices.ContainsFunc(ttfts, isPlain)
 }
 
-// tablesIn returns the runs of lines that some separator divides into equally many cells.
+// tablesIn returns the runs of lines that some separator divides into equally many cells. A single line with
+// another number of cells is a bad row, and does not end its table.
 func tablesIn(text []byte) (tables [][][]string) {
 	head := strings.ToLower(strings.ReplaceAll(string(text[:min(len(text), maxTableBytes)]), "_", " "))
 	lines := lists.Filter(strings.Split(head, "\n"), func(line string) bool {
@@ -122,10 +124,17 @@ func tablesIn(text []byte) (tables [][][]string) {
 	})
 
 	for _, separator := range cellSeparators {
+		var cellsByLine [][]string
+		for _, line := range append(lines, "", "") {
+			cellsByLine = append(cellsByLine, separator.Split(strings.Trim(line, " \r"), -1))
+		}
+
 		var rows [][]string
-		for _, line := range append(lines, "") {
-			cells := separator.Split(strings.Trim(line, " \r"), -1)
+		for line, cells := range cellsByLine {
 			if rows != nil && len(cells) != len(rows[0]) {
+				if next := cellsByLine[line+1]; len(next) == len(rows[0]) && slices.ContainsFunc(next, numberInCell.MatchString) {
+					continue
+				}
 				tables = append(tables, rows)
 				rows = nil
 			}
@@ -171,7 +180,8 @@ func listsRuns(rows [][]string) bool {
 }
 
 // listsRequests reports whether the columns are those of a request log. Such a log names or times its requests, or has
-// several at each load whose lengths mostly differ, or has many at each load and no throughput.
+// several at each load whose lengths mostly differ. Or it has no throughput, and either many rows at each load, or the
+// parts of a load test.
 func listsRequests(headings []string, columns [][]string, loadColumn int) bool {
 	const several, many = 3, 10
 	numRows := len(columns[loadColumn])
@@ -180,7 +190,10 @@ func listsRequests(headings []string, columns [][]string, loadColumn int) bool {
 	inputColumn := slices.IndexFunc(headings, inputHeading.MatchString)
 	lengthsDiffer := inputColumn >= 0 && 2*countDistinct(columns[inputColumn]) > numRows
 
+	numParts := len(slices.Compact(lists.Filter(columns[loadColumn], numberInCell.MatchString)))
+	hasParts := numParts > 0 && numRows >= sheet.MinMeanPartRows*numParts && slices.ContainsFunc(headings, outputHeading.MatchString)
+
 	return slices.ContainsFunc(headings, requestHeading.MatchString) ||
 		(rowsPerLoad >= several && lengthsDiffer) ||
-		(rowsPerLoad >= many && !slices.ContainsFunc(headings, throughputHeading.MatchString))
+		((rowsPerLoad >= many || hasParts) && !slices.ContainsFunc(headings, throughputHeading.MatchString))
 }

@@ -1,6 +1,7 @@
 package sheet
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -135,4 +136,17 @@ func (c *columnSet) reserveInputColumn(head []byte) {
 		}
 	}
 	c.lacksPrompts = true
+}
+
+// treatEmptyPromptsAsGaps applies to a log in several files, of which some have prompt lengths. An empty column in
+// another file, such as that of an outage, is then a gap in the log.
+func (f *logFormat) treatEmptyPromptsAsGaps() {
+	files := slices.Collect(maps.Values(f.files))
+	if f.options.lists != nil || !slices.ContainsFunc(files, func(file *fileLayout) bool { return !file.lacksPrompts }) {
+		return
+	}
+
+	for _, file := range files {
+		file.lacksPrompts = file.lacksPrompts && !file.hasCells(file.roleColumn(roleInput))
+	}
 }

@@ -16,8 +16,8 @@ import (
 // A client's file may hold several loads of a test. Validation surveys them, and each can then be read from its own
 // section of the file, with the columns, the units and the clock format of the whole.
 
-// minMeanPartRows is the mean number of rows below which a load column is a gauge, or each row sums up a run.
-const minMeanPartRows = 5
+// MinMeanPartRows is the mean number of rows below which a load column is a gauge, or each row sums up a run.
+const MinMeanPartRows = 5
 
 // ErrRowsAreRuns refuses a measurement without start times that has too few rows at each load.
 var ErrRowsAreRuns = usererr.New("the rows seem to sum up runs, because they have no start times and too few share a load").
@@ -65,7 +65,7 @@ func (f *logFormat) describeLoadTest(report *trace.Report) error {
 	for _, run := range survey.runs {
 		numRequests += run.numAnswered + run.numFailed
 	}
-	if len(survey.runs) > 1 && numRequests < minMeanPartRows*len(survey.runs) {
+	if len(survey.runs) > 1 && numRequests < MinMeanPartRows*len(survey.runs) {
 		if report.Untimed > 0 {
 			return usererr.Of(ErrRowsAreRuns).At(survey.runs[1].firstPlace.String())
 		}
@@ -136,7 +136,7 @@ func wallClockShowsTest(runs []loadRun, clocks []runClock) bool {
 	// Some clients stamp all the rows of a load with the one time at which they saved it. That is no clock.
 	clocks = slices.Clone(clocks)
 	for i := range clocks {
-		if c := &clocks[i]; len(c.Starts) >= minMeanPartRows && c.firstStartMs() == c.lastStartMs() {
+		if c := &clocks[i]; len(c.Starts) >= MinMeanPartRows && c.firstStartMs() == c.lastStartMs() {
 			*c = runClock{}
 		}
 	}

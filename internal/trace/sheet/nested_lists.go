@@ -112,7 +112,7 @@ func (l *listFinder) visit(value gjson.Result, path string, inherited [numLoadKi
 	}
 }
 
-func (n *nestedList) isLongTable() bool { return n.hasRequests && n.numRows >= minMeanPartRows }
+func (n *nestedList) isLongTable() bool { return n.hasRequests && n.numRows >= MinMeanPartRows }
 
 // examine describes a list of objects.
 func (l *listFinder) examine(value gjson.Result, path string, inherited [numLoadKinds]readerkit.Partition) *nestedList {
@@ -338,7 +338,7 @@ func OpenLists(inputs []*trace.Input, o Options) (trace.Trace, error) {
 
 	hasRequests := func(section *trace.Input) bool { return !o.lists[section].isSummary }
 	if t.Report().Untimed > 0 && !slices.ContainsFunc(sections, hasRequests) {
-		return nil, ErrRowsAreRuns.At(trace.Place{File: sections[0], Line: o.lists[sections[0]].firstLine}.String())
+		return nil, usererr.Of(ErrRowsAreRuns).At(trace.Place{File: sections[0], Line: o.lists[sections[0]].firstLine}.String())
 	}
 
 	t.Report().Files = files

@@ -136,6 +136,7 @@ func newFormat(inputs []*trace.Input, o Options) (*logFormat, error) {
 			return nil, err
 		}
 	}
+	f.treatEmptyPromptsAsGaps()
 	return f, nil
 }
 
