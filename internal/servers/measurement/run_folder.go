@@ -148,6 +148,7 @@ type logRows struct {
 	streamCheck   streams.Check
 
 	timeSample                      timeSet
+	timingWarning                   TimingWarning // on timeSample, once all calls are added
 	numCalls, numUntimed, numCutOff int64
 	reportsCached                   bool // some server reported its cached tokens
 	instanceByName                  map[string]int32
@@ -211,8 +212,9 @@ func (l *logRows) addAll(t trace.Trace) error {
 		err = cmp.Or(err, l.write(&row))
 	}
 
-	if warning := l.timeSample.warning(); err == nil && warning.Impossible {
-		return warning.Message()
+	l.timingWarning = l.timeSample.warning()
+	if err == nil && l.timingWarning.Impossible {
+		return l.timingWarning.Message()
 	}
 	return err
 }
@@ -315,8 +317,8 @@ func usesOf(servers int, gapsMs []float64) []metrics.Use {
 
 // findings warns of implausible times in the log, and of the calls that have none.
 func (l *logRows) findings() (findings metrics.Findings) {
-	if warning := l.timeSample.warning(); warning.Text != "" {
-		findings.Add("times_in_doubt", "In the log, %s", warning.Message().OneLine())
+	if l.timingWarning.Text != "" {
+		findings.Add("times_in_doubt", "In the log, %s", l.timingWarning.Message().OneLine())
 	}
 	if l.numUntimed > 0 {
 		findings.AddAtMost(metrics.WeightOfShare(l.numUntimed, l.numCalls), "untimed_requests",

@@ -178,7 +178,7 @@ func (s *timeSet) warning() TimingWarning {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
 
-	ttftMs := Quantiles(s.times, 0.5).TTFTMs
+	medians := Quantiles(s.times, 0.5)
 	tokenMs := quantile(s.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case s.numReversed > len(s.times):
@@ -192,14 +192,14 @@ func (s *timeSet) warning() TimingWarning {
 			Text:   "a token takes " + human.Duration(tokenMs) + ", which is implausible",
 			Remedy: remedy,
 		}
-	case ttftMs < minTokenMs:
+	case medians.TTFTMs < minTokenMs:
 		return TimingWarning{
-			Text:       "the first token takes only " + human.Duration(ttftMs),
+			Text:       "the first token takes only " + human.Duration(medians.TTFTMs),
 			Remedy:     remedy,
 			Impossible: true,
 		}
 	}
-	return s.coarseness().warning(Quantiles(s.times, 0.5))
+	return s.coarseness().warning(medians)
 }
 
 // timedCall is a call of a trace, with its recorded start.
