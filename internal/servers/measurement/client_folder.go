@@ -192,7 +192,7 @@ func mayHoldRequests(path string, openErr error) bool {
 	}
 	head, _, err := sheet.HeadOf(in)
 	switch {
-	case err != nil:
+	case err != nil, errors.Is(openErr, sheet.ErrListsCutOff):
 		return true
 	case len(head) == 0, errors.Is(openErr, sheet.ErrRowsAreRuns), IsResultTable(head):
 		return false

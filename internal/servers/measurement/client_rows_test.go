@@ -339,7 +339,7 @@ func TestADamagedFileOfAFolderIsRefusedWithItsName(t *testing.T) {
 
 	for _, c := range []struct{ suffix, text, want string }{
 		{suffix: ".csv.gz", text: packed[:len(packed)-20], want: "cannot be unpacked"},
-		{suffix: ".json", text: `{"concurrency":4,"rows":` + listOf(9)[:500], want: "ends in the middle"},
+		{suffix: ".json", text: `{"rows":` + listOf(9)[:250], want: "ends in the middle"},
 		{suffix: ".csv", text: rows + "four" + rowTail, want: "42: concurrency"},
 	} {
 		for _, stem := range []string{"first", "last"} {

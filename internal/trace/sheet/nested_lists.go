@@ -262,6 +262,9 @@ func WrapsRequests(head []byte, columns Columns) bool {
 	})
 }
 
+// ErrListsCutOff refuses a file that has lists of requests, but not its end.
+var ErrListsCutOff = usererr.New("the file ends in the middle of a JSON object").Remedy("Give the whole file, as the client saved it.")
+
 // findLists returns the lists of requests in a file, in its order.
 func findLists(in *trace.Input, columns Columns) ([]*nestedList, error) {
 	head, err := in.Head()
@@ -283,7 +286,7 @@ func findLists(in *trace.Input, columns Columns) ([]*nestedList, error) {
 			finder.searchValue(row)
 		}
 		if err == nil && !linefile.IsClosed(row.Text) {
-			err = usererr.New("the file ends in the middle of a JSON object").Remedy("Give the whole file, as the client saved it.")
+			err = ErrListsCutOff
 		}
 	}
 
