@@ -125,8 +125,8 @@ var foreignFlags = []struct {
 	{"random-range-ratio isl-stddev osl-stddev input-stddev output-stddev output-tokens-stddev synthetic-input-tokens-stddev " +
 		"prompt-input-tokens-stddev prompt-output-tokens-stddev", withSimulatedServers, instead(
 		"Use --set trace.spread=CV, where CV is the lengths' standard deviation divided by their mean.")},
-	{"dataset-name", besideFlag("input"), needless(datasetRemedy)},
-	{"public-dataset", besideFlag("input"), instead(datasetRemedy)},
+	{"dataset-name", besideFlag("output"), needless(datasetRemedy)},
+	{"public-dataset", besideFlag("output"), instead(datasetRemedy)},
 	{"no-wait no-delay", besideFlag("tools"), instead("Use --tools none to skip the tools' times, and --think none to skip the think times.",
 		"--tools", "none", "--think", "none")},
 	{"burstiness vllm-burstiness arrival-smoothness", besideFlag("cv"), instead(
