@@ -373,6 +373,8 @@ type Report struct {
 	IsLoadPart bool `json:"-"`
 	// TimeFlag is the flag that would name the likeliest column of arrivals, in a request log without a known one.
 	TimeFlag string `json:"-"`
+	// LikelyTimeColumn is the name of that column, or "" if none is likely.
+	LikelyTimeColumn string `json:"-"`
 	// FromLists is set if the rows of a request log are lists inside JSON objects.
 	FromLists bool `json:"-"`
 	// LacksPrompts is set if a measurement has no prompt lengths. Its calls then have the stated length, or 1.

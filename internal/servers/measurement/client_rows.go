@@ -120,6 +120,9 @@ func (r *Reader) sourceOfPart(name string, part trace.LoadPart) (*Source, error)
 	}
 	source.clientRows = rows.Report()
 	source.Findings = findingsOfRows(rows)
+	if column := rows.Report().LikelyTimeColumn; column != "" {
+		source.addRemark("The rows are read without start times. If the column %q has them, rename it to start_time.", column)
+	}
 	if part.ClockDoubt != "" {
 		source.addRemark(
 			"The start times of %s are ignored, because by them %s. Its clock may have started again for a repetition.",

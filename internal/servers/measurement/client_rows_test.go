@@ -120,6 +120,10 @@ var clientFiles = []struct {
 			"2026-03-09T08:00:05.103Z,1,81,1000,500,50\n2026-03-09T08:00:07.104Z,1,81,2000,500,50\n",
 		want: "timed of 4 concurrency 1",
 	}, {
+		name: "dates under an unknown name are named",
+		text: "wann," + untimedHeader + repeatRows(6, "2026-03-09T08:00:#Z,1"+rowTail),
+		want: `list of 6 concurrency 1; The rows are read without start times. If the column "wann" has them, rename it to start_time.`,
+	}, {
 		name: "a failure needs no start",
 		text: "error," + timedHeader + repeatRows(6, ",#.5,1"+rowTail) + "timeout,,1,,,,\n",
 		want: "timed of 6 concurrency 1",

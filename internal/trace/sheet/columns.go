@@ -415,6 +415,7 @@ func (f *fileLayout) noteChoices(report *trace.Report) {
 		}
 	case !f.isUserNamed("time"):
 		report.TimeFlag = f.suggestedTimeFlag
+		report.LikelyTimeColumn = f.likelyTimeColumn
 		addNote(report, &report.OnArrivals, fmt.Sprintf(
 			"no arrival times: the columns are %s; known names include %s, and %s names another",
 			f.nameList(), roleNameExamples[roleArrival], f.suggestedTimeFlag))

@@ -59,6 +59,7 @@ type fileLayout struct {
 	lastHeaderLine int32 // the last line that is not data
 
 	suggestedTimeFlag string // the flag that would name a column of times, if the file has none
+	likelyTimeColumn  string // the column that this flag names, or ""
 
 	// Columns that are named like durations but hold wall-clock times: those that are read, and those that are not.
 	stampColumns, strayStampColumns []int
@@ -200,6 +201,9 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		file.arrivalSample = columns.detectClock(head)
 	} else {
 		file.suggestedTimeFlag = columns.suggestFlags(head)
+		if i := columns.guessColumn(roleArrival, columns.firstValues(head)); i >= 0 {
+			file.likelyTimeColumn = columns.Names[i]
+		}
 	}
 	columns.measures = file.findMeasures(head)
 	if !f.options.ReadsText && !f.hasUnusedText {
