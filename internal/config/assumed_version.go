@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/simulate"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 	"github.com/reprise-sim/reprise/internal/simulate/engine"
@@ -81,8 +83,40 @@ func (s serverKeySync) yieldAssumedVersion(description *serverDescription) {
 	s.hasAssumedVersion = false
 }
 
+// WeighAssumedVersion returns the findings of a run of c, in which the note on an assumed version has become a caution
+// if that version decides whether the servers start. where names that run among others, or is "".
+//
+// It resolves c once for each other version, so a search calls it only for its answer.
+func (c *Config) WeighAssumedVersion(findings metrics.Findings, where string) metrics.Findings {
+	if c.userServers.commandRecord == nil {
+		return findings
+	}
+
+	notes := c.serverSync().effectiveRecord().Notes[rulesKey]
+	i := slices.IndexFunc(findings, func(f metrics.Finding) bool {
+		return slices.ContainsFunc(notes, func(note string) bool { return strings.HasSuffix(f.Text, note) })
+	})
+	if i < 0 {
+		return findings
+	}
+
+	consequence := c.describeStartByVersion()
+	if consequence == "" {
+		return findings
+	}
+
+	findings = slices.Clone(findings)
+	findings[i].Weight = metrics.Caution
+	findings[i].Text = human.Join(": ", where, consequence) + " " + notes[0]
+	return findings
+}
+
 // describeStartByVersion returns a sentence if the engine's version decides whether the servers start, and otherwise "".
 func (c *Config) describeStartByVersion() string {
+	if c.serverSync().startupFindings(c.pools()) != nil { // these failures hold in every version
+		return ""
+	}
+
 	starts := !slices.ContainsFunc(c.planWithoutFindings().Pools, func(p simulate.Pool) bool {
 		return p.Refusals() != nil
 	})

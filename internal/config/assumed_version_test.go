@@ -47,10 +47,17 @@ func TestAnAssumedVersionIsACautionIfItDecidesTheStart(t *testing.T) {
 	} {
 		base, err := deployedBase(t, kserveService(c.model, c.fields), strings.Fields("latency.gpu=h100 "+c.set)...)
 
-		point, cautions := readingOf(t, base, err, metrics.Caution)
+		point, ofEachTrial := readingOf(t, base, err, metrics.Caution)
 
+		var cautions string
+		for _, f := range point.WeighAssumedVersion(point.findings(), "").Of(metrics.Caution) {
+			if strings.Contains(f.Text, "assumes v") || strings.Contains(f.Text, "assumes the rules") {
+				cautions += f.Text
+			}
+		}
 		expect.Equal(t, c.name, point.Engine.Rules, c.rules)
 		expect.Says(t, c.name, cautions, c.caution)
+		expect.Equal(t, c.name+": a plan tries other versions", strings.Contains(ofEachTrial, "Under the rules"), false)
 	}
 }
 
@@ -59,9 +66,9 @@ func TestRulesThatAreSetLaterRemoveTheNoteOnTheVersion(t *testing.T) {
 	expect.NoError(t, err)
 
 	base, err = base.With(keys.Assign("--set", rulesKey, "vllm-0.35"))
-	_, cautions := readingOf(t, base, err, metrics.Caution)
+	_, notes := readingOf(t, base, err, metrics.Note)
 
-	expect.Equal(t, "the cautions", cautions, "")
+	expect.Equal(t, "names a version", strings.Contains(notes, "assumes the rules"), false)
 }
 
 func TestAReportedVersionReplacesThatOfKServesPreset(t *testing.T) {

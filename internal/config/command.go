@@ -394,9 +394,8 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 		instances += p.numInstances
 	}
 
-	startupFailures := s.startupFindings(pools)
 	findings.Join(s.draftShapeFindings(pools)...)
-	findings.Join(startupFailures...)
+	findings.Join(s.startupFindings(pools)...)
 	findings.Join(s.kvEventFindings(pools)...)
 
 	// A note on the router matters only if a router has a choice,
@@ -416,18 +415,13 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	})
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
-			var consequence string
-			if key == rulesKey && startupFailures == nil { // those failures hold in every version
-				consequence = s.config.describeStartByVersion()
-			}
-
 			severity := metrics.Caution
-			if slices.Contains(s.commandRecord.Routine, note) && consequence == "" {
+			if slices.Contains(s.commandRecord.Routine, note) {
 				severity = metrics.Note
 			}
 			findings.Join(metrics.Finding{
 				Code:   "deployment_reading",
-				Text:   human.Join(" ", consequence, note),
+				Text:   note,
 				Advice: s.AdviceByNote[note],
 			}.AtMost(severity))
 		}

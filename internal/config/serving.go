@@ -28,6 +28,7 @@ func PrepareServing(c *Config, o Options) (*Serving, error) {
 		plan, err = c.planThatStarts(plan, nil)
 	}
 	if err == nil {
+		plan.Findings = c.WeighAssumedVersion(plan.Findings, "")
 		err = c.fillRunInfo(plan, o.Tool)
 	}
 	if err == nil {

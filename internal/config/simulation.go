@@ -193,6 +193,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		return err
 	}
 
+	plan.Findings = cfg.WeighAssumedVersion(plan.Findings, "")
 	if traceKeys := keys.Diff(Defaults().Trace, cfg.Trace); o.Trace != nil {
 		for _, key := range slices.DeleteFunc(traceKeys, func(key string) bool { return key == "path" }) {
 			plan.Findings.Join(metrics.NoEffect("trace."+key, "the run was given a trace that is already read"))

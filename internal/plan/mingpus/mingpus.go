@@ -185,7 +185,7 @@ func addGPU(ctx context.Context, answer *study.Recommendation, base *config.Base
 		answer.Findings.Add("would_not_start", "No layout starts on %s: %s.", gpu.Name, smallest.Reason)
 	} else {
 		row.WeightsNote = smallest.pool.DescribeExpandedWeights()
-		answer.Findings.Join(smallest.point.Plan().Findings...)
+		answer.Findings.Join(smallest.point.WeighAssumedVersion(smallest.point.Plan().Findings, "")...)
 		if err := smallest.fillMetrics(ctx, &row.Server, &answer.Findings, gpu.Name); err != nil {
 			return err
 		}

@@ -160,6 +160,9 @@ func (s *Study) selectFleet(
 	}
 	answer.Findings = withoutChosenChunk(answer.Findings, sel.Space()) // so far, these are of the closest fleet
 	if sized == nil {
+		if closest := sel.Settled().Closest; closest != nil {
+			answer.Findings = closest.Point.WeighAssumedVersion(answer.Findings)
+		}
 		return nil, nil, nil
 	}
 
@@ -175,6 +178,7 @@ func (s *Study) selectFleet(
 	}
 
 	setBestFleet(&answer.Recommendation, sel.Space(), best)
+	answer.Findings = best.Point.WeighAssumedVersion(answer.Findings)
 	return sized, best, nil
 }
 

@@ -108,7 +108,7 @@ func runBaseline(ctx context.Context, settled *search.Settled, answer *Answer) (
 		}
 	}
 
-	for _, f := range outcome.Findings() {
+	for _, f := range outcome.Point.WeighAssumedVersion(outcome.Findings()) {
 		if isShownOfBaseline(f) && !slices.Contains(answer.Findings, f) {
 			findings.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}

@@ -117,6 +117,7 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 	}
 
 	answer.Findings.Join(f.space.Findings()...)
+	warnOfAssumedVersion(answer, points)
 	answer.Search.Trials = len(points)
 	answer.Results = f.resultTable(points)
 
@@ -138,6 +139,24 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 		answer.Search.Excluded = append(answer.Search.Excluded, excluded)
 	}
 	return answer, nil
+}
+
+// warnOfAssumedVersion tries the other versions of the engine on the run with the least [sweep.CacheRoom].
+func warnOfAssumedVersion(answer *Answer, points []*loadPoint) {
+	ran := lists.Filter(points, (*loadPoint).hasSpeed)
+	if len(ran) == 0 || !answer.Findings.Has("deployment_reading") {
+		return
+	}
+
+	tightest := slices.MinFunc(ran, func(a, b *loadPoint) int {
+		return cmp.Compare(sweep.CacheRoom(a.Trial), sweep.CacheRoom(b.Trial))
+	})
+	plain := tightest.Findings()
+	for _, f := range tightest.Point.WeighAssumedVersion(plain) {
+		if !slices.Contains(plain, f) {
+			answer.Findings.Join(f)
+		}
+	}
 }
 
 // addTo searches the frontier and adds it to an answer. It returns all runs except those of a pool beside a stand-in.

@@ -33,10 +33,7 @@ func (tb *TrialBuilder) FilesOf(base *config.Base, row *study.Row, dir string) (
 	if base.Written().SLA != nil {
 		assignments = append(assignments, newAssignment(Attain, tb.Target.Attain))
 	}
-	for _, setting := range row.Settings {
-		assignments = append(assignments, newAssignment(setting.Key, string(setting.Value)).As(keys.Varied))
-	}
-	varied, err := base.With(assignments...)
+	varied, err := base.With(append(assignments, assignmentsOf(row)...)...)
 	if err != nil {
 		return files, err
 	}
@@ -80,6 +77,14 @@ func (tb *TrialBuilder) FilesOf(base *config.Base, row *study.Row, dir string) (
 		files.BestTrial, err = fileOf(Repetition{}, comment)
 	}
 	return files, err
+}
+
+// assignmentsOf returns what a row has changed in the configuration of its sweep.
+func assignmentsOf(row *study.Row) (assignments []keys.Assignment) {
+	for _, setting := range row.Settings {
+		assignments = append(assignments, newAssignment(setting.Key, string(setting.Value)).As(keys.Varied))
+	}
+	return assignments
 }
 
 // ConfigFile returns a configuration of the point as a file for a study's folder. It names the user's own trace, unless

@@ -34,8 +34,12 @@ func (tb *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sh
 	}
 
 	s, dropped, err := sweepOnce(ctx, base, g, shard)
-	if err != nil || dropped == nil {
+	if err != nil {
 		return s, err
+	}
+	if dropped == nil {
+		tb.weighAssumedVersion(base, s)
+		return s, nil
 	}
 
 	tb.AnnounceDroppedLimit(dropped)
@@ -49,6 +53,7 @@ func (tb *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sh
 		return nil, err
 	}
 	s.DroppedLimit = dropped
+	tb.weighAssumedVersion(base, s)
 	return s, nil
 }
 
