@@ -165,6 +165,7 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 	calls.coldBucketFindings(&plan.GlobalRouter, findings)
 	findings.Join(s.fleet.findings()...)
 	s.keepFindings(t, findings)
+	findings.Join(plan.textReuseFindings(t, summary.FirstReuse)...)
 
 	for i := range plan.Pools {
 		pool := &plan.Pools[i]

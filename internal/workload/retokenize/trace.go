@@ -28,6 +28,7 @@ type Result struct {
 	report       trace.Report
 	cachedTasks  []*trace.Task
 	messageBytes int
+	billingLines billingLines
 }
 
 // Trace converts a trace. It returns an error that lists the rejected calls, unless target.Reject is
@@ -36,7 +37,7 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	target = new(*target)
 	target.convertsLog = tasks.IsRequestLog(source.Header())
 
-	result := &Result{source: source, target: target, report: *source.Report()}
+	result := &Result{source: source, target: target, report: *source.Report(), billingLines: billingLines{}}
 	result.report.Assumptions = target.convertOpposites(result.report.Assumptions)
 	result.report.Tasks = 0
 	result.report.Untimed = 0
@@ -58,6 +59,7 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	result.report.Calls = result.Total.Calls
 	result.report.InputTokens = result.Total.TargetInput
 	result.report.OutputTokens = result.Total.TargetOutput
+	result.report.LacksBillingLines = result.billingLines.changeOften(result.Total.Calls)
 	outdated := SharingNote(source)
 	result.report.Notes = slices.DeleteFunc(slices.Concat(result.report.Notes, result.notes()), func(note string) bool {
 		return note == outdated
@@ -118,6 +120,7 @@ func (r *Result) addTask(task *trace.Task, stats TaskStats) {
 	for i := range task.Nodes {
 		if d := task.Nodes[i].Details; d != nil {
 			r.messageBytes += len(d.Messages)
+			r.billingLines.add(d.Messages)
 		}
 	}
 	r.cachedTasks = append(r.cachedTasks, task)
