@@ -3,9 +3,11 @@ package metrics
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 )
@@ -99,7 +101,11 @@ func unmarshalFields(object []byte, fields []jsonField) error {
 			return usererr.New("the field %s is missing", f.key)
 		}
 
-		if err := json.Unmarshal(text, f.pointer()); err != nil {
+		err := json.Unmarshal(text, f.pointer())
+		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			typeErr.Field = strings.TrimSuffix(f.key+"."+typeErr.Field, ".")
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", f.key, err)
 		}
 	}

@@ -44,13 +44,19 @@ func WithFieldPath(err error, text []byte, into any) error {
 	return err
 }
 
-// withoutIndexes returns those steps of a path into a value that are keys of objects.
+// withoutIndexes returns those steps of a path into a value that are keys of objects. It stops at a step that the value
+// lacks, because the path skips steps if one UnmarshalJSON method calls another.
 func withoutIndexes(path []string, value gjson.Result) (keys []string) {
 	for _, step := range path {
+		member := value.Get(gjson.Escape(step))
+		if !member.Exists() {
+			break
+		}
+
 		if !value.IsArray() {
 			keys = append(keys, step)
 		}
-		value = value.Get(gjson.Escape(step))
+		value = member
 	}
 	return keys
 }

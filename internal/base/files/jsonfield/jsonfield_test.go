@@ -16,7 +16,10 @@ func (*onlyOne) UnmarshalJSON(raw []byte) error {
 	return &json.UnmarshalTypeError{Value: string(raw), Type: reflect.TypeFor[onlyOne]()}
 }
 
-type decodedByMethod struct{ IDs []int }
+type decodedByMethod struct {
+	IDs  []int
+	Next *decodedByMethod
+}
 
 func (d *decodedByMethod) UnmarshalJSON(raw []byte) error {
 	type plain decodedByMethod
@@ -44,6 +47,7 @@ var cases = []struct{ name, text, want string }{
 	{name: "an element", text: `{"ids":[1,"x"]}`, want: "ids"},
 	{name: "an object for a number", text: `{"seed":{"a":1}}`, want: "seed"},
 	{name: "within a method's value", text: `{"inner":{"IDs":[1,"x"]}}`, want: "inner.IDs"},
+	{name: "a method within a method", text: `{"inner":{"Next":{"IDs":["x"]}}}`, want: "inner"},
 	{name: "a key that is a number", text: `{"by_layer":{"0":"x"}}`, want: "by_layer.0"},
 	{name: "within a list", text: `{"parts":[{"n":1},{"parts":[{"n":[]}]}]}`, want: "parts.parts.n"},
 }
