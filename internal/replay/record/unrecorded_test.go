@@ -43,6 +43,7 @@ func TestOnlyUnrecordedRequestsThatGenerateTextAreLost(t *testing.T) {
 		"/v1/chat/completions/batch":               1,
 		"/model/llama/invoke-with-response-stream": 1,
 		"/model/us.anthropic.claude-v1:0/invoke":   1,
+		"/model/arn:aws:profile/claude/invoke":     1,
 		"/v1/models/claude:streamRawPredict":       1,
 		"/v1/models/claude:rawPredict":             1,
 		"/v1/models/count-tokens:rawPredict":       0,

@@ -73,8 +73,8 @@ var unrecordedPathSuffixes = []string{
 }
 
 // claudeCallPath matches a call of Claude without a stream, on Bedrock or Vertex AI. For other models, these endpoints
-// also give embeddings, images or token counts.
-var claudeCallPath = lazyregexp.New(`/models?/[^/]*claude[^/]*(/invoke|:rawPredict)$`)
+// also give embeddings, images or token counts. Bedrock also takes an ARN, which has a slash.
+var claudeCallPath = lazyregexp.New(`/models?/.*claude[^/]*(/invoke|:rawPredict)$`)
 
 // webSocketPathSuffixes end the endpoints at which OpenAI's Responses and Realtime APIs take calls over a WebSocket.
 var webSocketPathSuffixes = []string{"/responses", "/realtime"}
