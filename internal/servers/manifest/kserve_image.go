@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
-// defaultPresetImage is the image of the presets for a single node in KServe 0.21 and 0.22 (config/llmisvcconfig).
+// defaultPresetImage is the image of the presets for a single node in KServe 0.21.0 and 0.22.0-rc1 (config/llmisvcconfig).
 const defaultPresetImage = "ghcr.io/llm-d/llm-d-cuda:v0.9.0"
 
 // engineVersion returns the version of the engine in the member's image, or "". If the files leave the image to a
@@ -55,7 +55,7 @@ func (c *container) imageOfGivenPreset() string {
 	return ""
 }
 
-// engineByRuntime has the values of spec.runtime for which KServe 0.22 starts another program than vLLM's text server
+// engineByRuntime has the values of spec.runtime for which KServe 0.22.0-rc1 starts another program than vLLM's text server
 // (selectSingleNodeTemplateNames in config_merge.go). Any other runtime only lies beneath the usual preset.
 var engineByRuntime = map[string]string{
 	"kserve-llm-sglang": "SGLang",

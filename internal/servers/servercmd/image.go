@@ -19,7 +19,8 @@ var releaseImages = map[string]*lazyregexp.Regexp{
 // llmdImage captures the release of llm-d's image for NVIDIA GPUs.
 var llmdImage = lazyregexp.New(`(?:^|/)llm-d-cuda:v?(\d+\.\d+)(?:\.\d+)?(?:@|$)`)
 
-// vllmByLLMDRelease has the vLLM of each release of llm-d, from VLLM_COMMIT_SHA in its folder docker.
+// vllmByLLMDRelease has the vLLM that each release of llm-d builds on, from VLLM_COMMIT_SHA in docker/common-versions.
+// Releases 0.10 and 1.0 pin it only for other hardware. They have no Dockerfile.cuda, and list llm-d-cuda without a tag.
 var vllmByLLMDRelease = map[string]string{
 	"0.6":  "0.17.1",
 	"0.7":  "0.19.1",
