@@ -52,9 +52,15 @@ func publicFiles(t *testing.T) (files []*publicFile) {
 		if facts, isRestated := kserveFacts[f.Name]; isRestated {
 			f.facts = facts
 		}
+		if version, isRestated := llmdVersions[f.Name]; isRestated {
+			f.facts[0]["version"] = version
+		}
 	}
 	return files
 }
+
+// llmdVersions has the vLLM of the files with an image of llm-d, for which facts.csv lists no version.
+var llmdVersions = map[string]string{"kserve/llmisvc_config_default.yaml": "0.26.0"}
 
 // kserveFacts replaces the rows of KServe's samples, which facts.csv lists as having no command.
 var kserveFacts = map[string][]map[string]string{
