@@ -135,7 +135,7 @@ func (l *listFinder) examine(value gjson.Result, path string, inherited [numLoad
 
 	// Beside a concurrency, a bare qps with many digits is the measured throughput.
 	rate := inherited[loadRate]
-	isRound := math.Mod(100*gjson.Parse(rate.Value).Num+0.001, 5) < 0.002
+	isRound := math.Mod(float64(100*gjson.Parse(rate.Value).Num)+0.001, 5) < 0.002
 	if inherited[loadConcurrency].Name != "" && l.columns.Rate == "" && table.Key(rate.Name) == "qps" && !isRound {
 		inherited[loadRate] = readerkit.Partition{}
 	}
