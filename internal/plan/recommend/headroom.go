@@ -58,9 +58,8 @@ func searchHeadroom(
 	return findings, confirmHeadroom(ctx, uses, loads, best, answer)
 }
 
-// tryCoveredLoad records the load that the margin covers as the headroom, and reports whether it holds. The winner's
-// confirmation stands in for its copies. It still needs a run, because some times do not scale with the servers' speed,
-// such as a user's pauses.
+// tryCoveredLoad records the load that the margin covers as the headroom, and reports whether it holds. It needs the
+// runs of any other load, because some times do not scale with the servers' speed, such as a user's pauses.
 func tryCoveredLoad(
 	ctx context.Context, uses search.TrafficSources, factor float64, best *search.Outcome, answer *Answer,
 ) (bool, error) {
@@ -72,7 +71,12 @@ func tryCoveredLoad(
 		}
 		answer.addLoad(factor, t)
 	}
-	return true, nil
+
+	if uses.Headroom == nil {
+		return true, nil
+	}
+	t, err := uses.Headroom.Scaled(ctx, best.Base, factor)
+	return err == nil && t.Meets(&answer.Target), err
 }
 
 // percentOf converts a load factor to a rounded percentage, since the headroom's steps are whole percentages.

@@ -36,7 +36,7 @@ func TestASparingAnswerSeeksItsHeadroomAboveTheMargin(t *testing.T) {
 		isBound      bool
 		wantTried    []float64
 	}{
-		"only the margin":      {instances: 22, wantHeadroom: 1.15, wantTried: []float64{120, 115}},
+		"only the margin":      {instances: 22, wantHeadroom: 1.15, wantTried: []float64{120, 115, 115}},
 		"two steps more":       {instances: 24, wantHeadroom: 1.25, wantTried: []float64{120, 125, 130, 125}},
 		"over three steps":     {instances: 27, wantHeadroom: 1.3, isBound: true, wantTried: []float64{120, 125, 130, 130}},
 		"less than the margin": {instances: 21, wantHeadroom: 1.1, wantTried: []float64{120, 115, 110, 110}},
