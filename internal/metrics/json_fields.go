@@ -3,12 +3,11 @@ package metrics
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"reflect"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 )
 
@@ -101,11 +100,7 @@ func unmarshalFields(object []byte, fields []jsonField) error {
 			return usererr.New("the field %s is missing", f.key)
 		}
 
-		err := json.Unmarshal(text, f.pointer())
-		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			typeErr.Field = strings.TrimSuffix(f.key+"."+typeErr.Field, ".")
-		}
-		if err != nil {
+		if err := jsonfield.InMember(f.key, json.Unmarshal(text, f.pointer())); err != nil {
 			return fmt.Errorf("%s: %w", f.key, err)
 		}
 	}

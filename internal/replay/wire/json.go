@@ -25,13 +25,6 @@ func jsonError(err error) error {
 	return typeMismatchError(typeErr.Field, typeErr.Value, jsonfield.ValidValues(typeErr.Type))
 }
 
-func prefixFieldPath(member string, err error) error {
-	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		typeErr.Field = strings.TrimSuffix(member+"."+typeErr.Field, ".")
-	}
-	return err
-}
-
 func wrongTypeError(field string, v gjson.Result, want string) error {
 	got := strings.ToLower(v.Type.String())
 	switch {

@@ -88,11 +88,11 @@ func (m *message) parseMember(name string, v gjson.Result) error {
 		m.Type = v.Str
 	case "usage":
 		m.Reported = v
-		return prefixFieldPath(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Usage))
+		return jsonfield.InMember(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Usage))
 	case "metrics":
-		return prefixFieldPath(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Metrics))
+		return jsonfield.InMember(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Metrics))
 	case "error":
-		return prefixFieldPath(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Error))
+		return jsonfield.InMember(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Error))
 	case "code":
 		return m.Code.UnmarshalJSON([]byte(v.Raw))
 	case "detail":

@@ -44,6 +44,15 @@ func WithFieldPath(err error, text []byte, into any) error {
 	return err
 }
 
+// InMember takes and returns the error of decoding one member of an object. In a type error, it puts the member's key
+// before the Field.
+func InMember(key string, err error) error {
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		typeErr.Field = strings.TrimSuffix(key+"."+typeErr.Field, ".")
+	}
+	return err
+}
+
 // withoutIndexes returns those steps of a path into a value that are keys of objects. It stops at a step that the value
 // lacks, because the path skips steps if one UnmarshalJSON method calls another.
 func withoutIndexes(path []string, value gjson.Result) (keys []string) {
