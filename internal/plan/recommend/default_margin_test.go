@@ -54,8 +54,7 @@ func (spec chatLog) write(t *testing.T) string {
 	return path
 }
 
-// onL40S asks for a fleet without a stated margin. At 14 requests/s of a [chatLog], two servers have a p99 TPOT of about
-// 35 ms. That meets the SLO, but not if they are 15 % slower.
+// onL40S asks for a fleet without a stated margin.
 func onL40S(log string, change func(*Question), set ...string) questionArgs {
 	return questionArgs{
 		trace:  log,
@@ -69,6 +68,12 @@ func onL40S(log string, change func(*Question), set ...string) questionArgs {
 			}
 		},
 	}
+}
+
+// onFourSlots is [onL40S] for servers that run four requests at a time. At 2 requests/s of a [chatLog], two of them have
+// a p99 TTFT of about 1.9 s. That meets the SLO, but not if they are 15 % slower, which makes it 2.7 s.
+func onFourSlots(log string, change func(*Question), set ...string) questionArgs {
+	return onL40S(log, change, append([]string{"engine.max_num_seqs=4", "sla.ttft_ms=2300"}, set...)...)
 }
 
 func statingMargin(margin float64) func(*Question) {
@@ -95,10 +100,10 @@ func TestServersWithoutAGPUGetNoDefaultMargin(t *testing.T) {
 
 func TestTheDefaultMarginActsAsAStatedOne(t *testing.T) {
 	slow.Skip(t)
-	log := chatLog{rate: 14, seconds: 300}.write(t)
+	log := chatLog{rate: 2, seconds: 300}.write(t)
 
-	_, byDefault := onL40S(log, nil).mustAnswer(t)
-	_, stated := onL40S(log, statingMargin(0.15)).mustAnswer(t)
+	_, byDefault := onFourSlots(log, nil).mustAnswer(t)
+	_, stated := onFourSlots(log, statingMargin(0.15)).mustAnswer(t)
 
 	expect.Equal(t, "GPUs", byDefault.Best.GPUs, 3)
 	expect.Equal(t, "answer", recommendationJSON(t, byDefault.Recommendation), recommendationJSON(t, stated.Recommendation))
@@ -106,10 +111,10 @@ func TestTheDefaultMarginActsAsAStatedOne(t *testing.T) {
 
 func TestWithoutAFleetTheDefaultMarginGivesWayToNone(t *testing.T) {
 	slow.Skip(t)
-	log := chatLog{rate: 14, seconds: 300}.write(t)
+	log := chatLog{rate: 2, seconds: 300}.write(t)
 
-	_, dropped := onL40S(log, func(q *Question) { q.MaxGPUs = 2 }).mustAnswer(t)
-	_, stated := onL40S(log, func(q *Question) {
+	_, dropped := onFourSlots(log, func(q *Question) { q.MaxGPUs = 2 }).mustAnswer(t)
+	_, stated := onFourSlots(log, func(q *Question) {
 		statingMargin(0)(q)
 		q.MaxGPUs = 2
 	}).mustAnswer(t)
@@ -122,7 +127,7 @@ func TestWithoutAFleetTheDefaultMarginGivesWayToNone(t *testing.T) {
 func TestTooFewGPUsNeedAFleetWithTheDefaultMargin(t *testing.T) {
 	slow.Skip(t)
 	numVerdicts := 0
-	s, answer := onL40S(chatLog{rate: 14, seconds: 300}.write(t), func(q *Question) {
+	s, answer := onFourSlots(chatLog{rate: 2, seconds: 300}.write(t), func(q *Question) {
 		q.MaxGPUs, q.UserMaxGPUs = 1, 1
 		q.RuledOut = func(*study.Recommendation) { numVerdicts++ }
 	}).mustAnswer(t)
@@ -138,7 +143,7 @@ func TestTooFewGPUsNeedAFleetWithTheDefaultMargin(t *testing.T) {
 
 func TestAFleetThatMeetsTheSLOInItsLogNeedsNoMargin(t *testing.T) {
 	slow.Skip(t)
-	healthy := chatLog{rate: 14, seconds: 300, ttftMs: 100, tpotMs: 27}.write(t)
+	healthy := chatLog{rate: 2, seconds: 300, ttftMs: 100, tpotMs: 24}.write(t)
 
 	for _, c := range []struct {
 		name, log string
@@ -147,16 +152,16 @@ func TestAFleetThatMeetsTheSLOInItsLogNeedsNoMargin(t *testing.T) {
 	}{
 		{name: "the log meets the SLO", log: healthy, wantGPUs: 2},
 		{name: "another load", log: healthy, set: []string{"arrival.speedup=1.01"}, wantGPUs: 3},
-		{name: "the log misses it", log: chatLog{rate: 14, seconds: 300, ttftMs: 2100, tpotMs: 27}.write(t), wantGPUs: 3},
-		{name: "a fifth has no time", log: chatLog{rate: 14, seconds: 300, ttftMs: 103, tpotMs: 27, untimedEvery: 5}.write(t), wantGPUs: 3},
-		{name: "the log lacks a limited time", log: chatLog{rate: 14, seconds: 300, ttftMs: 100}.write(t), wantGPUs: 3},
+		{name: "the log misses it", log: chatLog{rate: 2, seconds: 300, ttftMs: 2400, tpotMs: 24}.write(t), wantGPUs: 3},
+		{name: "a fifth has no time", log: chatLog{rate: 2, seconds: 300, ttftMs: 103, tpotMs: 24, untimedEvery: 5}.write(t), wantGPUs: 3},
+		{name: "the log lacks a limited time", log: chatLog{rate: 2, seconds: 300, ttftMs: 100}.write(t), wantGPUs: 3},
 		{name: "today's fleet misses the SLO as predicted", log: healthy, set: []string{"cluster.num_instances=1"}, wantGPUs: 3},
 	} {
 		var announcedGPUs []float64
 		announce := func(fleet *study.Fleet) { announcedGPUs = append(announcedGPUs, fleet.GPUs) }
 		set := append([]string{"cluster.num_instances=2"}, c.set...)
 
-		_, answer := onL40S(c.log, func(q *Question) { q.Better, q.Answered = announce, announce }, set...).mustAnswer(t)
+		_, answer := onFourSlots(c.log, func(q *Question) { q.Better, q.Answered = announce, announce }, set...).mustAnswer(t)
 
 		expect.Equal(t, c.name+": GPUs", answer.Best.GPUs, c.wantGPUs)
 		expect.Equal(t, c.name+": the margin is dropped", answer.DroppedMargin != nil, c.wantGPUs == 2)
@@ -168,8 +173,8 @@ func TestAFleetThatMeetsTheSLOInItsLogNeedsNoMargin(t *testing.T) {
 // either speed.
 func TestAMarginThatCostsNothingIsKept(t *testing.T) {
 	slow.Skip(t)
-	healthy := chatLog{rate: 14, seconds: 300, ttftMs: 100, tpotMs: 27}.write(t)
-	question := onL40S(healthy, nil, "cluster.num_instances=2")
+	healthy := chatLog{rate: 2, seconds: 300, ttftMs: 100, tpotMs: 24}.write(t)
+	question := onFourSlots(healthy, nil, "cluster.num_instances=2")
 	question.vary = []string{"latency.gpu=h100-sxm"}
 	question.prices = map[string]float64{"l40s": 1, "h100-sxm": 9}
 
