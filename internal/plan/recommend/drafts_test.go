@@ -29,6 +29,7 @@ func TestTheNumberOfDraftsFollowsTheCapacities(t *testing.T) {
 				hardwareOf("h200-sxm", "qwen3.6-27b"), "engine.max_num_seqs=1", "sla.ttft_ms=2000",
 				tunable.AcceptanceLength + "=" + c.length,
 			},
+			vary: oneRouterAndBudget,
 			change: func(q *Question) {
 				q.MaxGPUs = 1
 				q.Levers = []string{tunable.MTP.Name}

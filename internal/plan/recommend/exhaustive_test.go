@@ -16,6 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
+// oneRouterAndBudget leaves a search only the GPUs, the layout and the number of instances to choose.
+var oneRouterAndBudget = []string{"cluster.router.mode=least_loaded", "engine.max_num_batched_tokens=2048"}
+
 // randomQuestion returns a small question in the default space, on one or two GPU types.
 func randomQuestion(t *testing.T, seed uint64) questionArgs {
 	r := rand.New(rand.NewPCG(seed, 3))

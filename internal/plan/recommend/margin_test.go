@@ -52,6 +52,7 @@ func TestAMarginEqualsASearchOnSlowerServers(t *testing.T) {
 
 	for seed := range uint64(3) {
 		question := randomQuestion(t, seed)
+		question.vary = oneRouterAndBudget
 		slowed := question
 		slowed.set = append(slices.Clone(question.set), "latency.speedup=0.5")
 		withMargin := question
