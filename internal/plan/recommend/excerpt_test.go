@@ -99,9 +99,10 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 				set:    append(twoSlots, "sla.ttft_ms=3000"),
 				vary:   []string{"engine.max_num_batched_tokens=512"},
 				attain: 0.98,
+				store:  &trial.Store{Dir: t.TempDir()}, // the thorough search repeats the run of the winner
 			}
 
-			selection, best, got := a.runSelection(t, false)
+			selection, best, got := a.runSelection(t, search.Effort{}, 5)
 			if !best.Passed || best.Calls != len(log.rows) {
 				t.Fatalf("the fleet has passed %d of %d calls: %v", best.Calls, len(log.rows), best.Passed)
 			}
@@ -122,7 +123,7 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 				t.Errorf("%v attains %v of the whole log", set, share)
 			}
 
-			_, thorough, full := a.runSelection(t, true)
+			_, thorough, full := a.runSelection(t, search.Effort{Thorough: true, Without: "screening"}, best.NumGPUs())
 			if best.Counts[0] > thorough.Counts[0]+1 || full.Search.Excerpt {
 				t.Errorf("%v instances, but %v with --thorough", best.Counts, thorough.Counts)
 			}
@@ -131,10 +132,10 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 }
 
 // runSelection finds the best fleet, and saves the time for its proof and its description.
-func (a questionArgs) runSelection(t *testing.T, thorough bool) (*search.Selection, *search.Outcome, *Answer) {
+func (a questionArgs) runSelection(t *testing.T, effort search.Effort, guessedGPUs int) (*search.Selection, *search.Outcome, *Answer) {
 	a.change = func(q *Question) {
 		q.MaxGPUs = 16
-		q.Effort = search.Effort{Thorough: thorough}
+		q.Effort = effort
 	}
 	s, err := a.prepare(t)
 	if err != nil {
@@ -143,7 +144,7 @@ func (a questionArgs) runSelection(t *testing.T, thorough bool) (*search.Selecti
 
 	selection := search.NewSelection(s.space, s.Effort)
 	answer := newAnswer(s.space, 0)
-	best, err := selection.Run(t.Context(), 12, &answer.Recommendation)
+	best, err := selection.Run(t.Context(), guessedGPUs, &answer.Recommendation)
 	if err != nil || best == nil {
 		t.Fatalf("no fleet: %v", err)
 	}
