@@ -88,6 +88,7 @@ var probeHints = map[string]string{
 	"latency.experts.placement": "round_robin|latency.expert_parallel_size=2", "latency.experts.host_gbps": "1|" + routed + " latency.experts.in_host=8",
 	"latency.experts.redundant":                                      "8|" + routed + " engine.tensor_parallel_size=2 latency.expert_parallel_size=2 latency.experts.placement=balanced",
 	"engine.vllm.long_prefill_token_threshold_adaptive":              "|engine.vllm.long_prefill_token_threshold=2",
+	"engine.vllm.cache_aware_admission_window":                       "4|engine.vllm.cache_aware_admission_threshold=0",
 	"engine.vllm.cache_aware_admission_threshold":                    "0 1|engine.vllm.cache_aware_admission_window=4",
 	"engine.sglang.prefill_decode_interval_min_bs":                   "|engine.sglang.prefill_decode_interval=3",
 	"engine.sglang.shortest_prefill_aging_factor":                    "|engine.sglang.schedule_policy=shortest-prefill-first",
@@ -95,6 +96,9 @@ var probeHints = map[string]string{
 	"engine.sglang.disable_priority_preemption":                      "|engine.sglang.enable_priority_scheduling=true",
 	"engine.sglang.allow_auto_truncate":                              "|engine.max_model_len=20",
 	"engine.vllm.pp_microbatch_min_tokens":                           "100|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b latency.pipeline_parallel_size=2",
+	"engine.trtllm.attention_dp_config.batching_wait_iters":          "0|engine.trtllm.attention_dp_config.enable_balance=true engine.dp_size=2",
+	"cluster.cache.l1_gbps":                                          "0.01|cluster.cache.l1_blocks=32",
+	"cluster.scaling.hysteresis":                                     "0.95|",
 	"engine.speculative.acceptance":                                  "[0.1]|",
 	"engine.speculative.acceptance_length":                           "1.1@2|engine.speculative.acceptance=null",
 	"engine.gpu_memory_utilization":                                  "0.3|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
@@ -308,8 +312,20 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 	dir := t.TempDir()
 	traces := rapid.Custom(drawTrace)
 	settings := make([][]string, drawn)
+	drawOrder := make([]int, drawn)
 	for i := range settings {
 		settings[i] = rapid.Custom(drawSettings).Example(i)
+		drawOrder[i] = i
+	}
+
+	// Many keys are compared with the same run.
+	plainByInputs := map[string]runSnapshot{}
+	plainRun := func(draw int, trace string, set []string) runSnapshot {
+		inputs := fmt.Sprint(draw, set)
+		if _, isKnown := plainByInputs[inputs]; !isKnown {
+			plainByInputs[inputs] = figuresOf(t, trace, set)
+		}
+		return plainByInputs[inputs]
 	}
 
 	for _, p := range allKeyProbes() {
@@ -318,7 +334,8 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 		part := partOf(p.key)
 		hasOwnTrace := p.hasOwnTrace()
 		sawEffect := false
-		for i := 0; i < drawn && silent < tries && refused < 30+30*silent; i++ {
+		for turn := 0; turn < drawn && silent < tries && refused < 30+30*silent; turn++ {
+			i := drawOrder[turn]
 			set := slices.Concat(settings[i], p.beside)
 			if hasOwnTrace {
 				set = p.beside
@@ -331,9 +348,11 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 			got := figuresOf(t, trace, append(slices.Clip(set), p.key+"="+value))
 			if got.summary == "" || got.saysNoEffect(p.key) {
 				refused++
-			} else if plain := figuresOf(t, trace, set); plain.config == got.config { // it had that value
+			} else if plain := plainRun(i, trace, set); plain.config == got.config { // it had that value
 				refused++
 			} else if plain.summary != got.summary || plain.findings.Has("would_not_start") != got.findings.Has("would_not_start") {
+				// A run that shows one key often shows the next ones too, so they try it first.
+				drawOrder = slices.Insert(slices.Delete(drawOrder, turn, turn+1), 0, i)
 				sawEffect = true
 				break
 			} else {
