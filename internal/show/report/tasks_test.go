@@ -88,7 +88,7 @@ func TestTasksAddAtMostAMegabyte(t *testing.T) {
 		{numTasks: 10_000, numCalls: 2, note: "20 of 10,000 tasks are drawn"},
 		{numTasks: 3, numCalls: 2000, note: "2 of 3 tasks are drawn*Only the first"},
 	} {
-		html := tasksHTML(t, simulateTrace(t, "run", agentTrace(t, c.numTasks, c.numCalls)))
+		html := tasksHTML(t, simulateTrace(t, "run", agentTrace(t, c.numTasks, c.numCalls), "output.samples=false"))
 
 		expect.Says(t, "note", html, c.note)
 		expect.Equal(t, len(html), len(html) <= 1e6, true)
