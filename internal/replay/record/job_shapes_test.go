@@ -106,8 +106,7 @@ func TestEachJobBecomesOneTaskOrTheRecorderWarns(t *testing.T) {
 			t.Parallel()
 			for _, shape := range tableOfShapes() {
 				isSmall := shape.jobs == 3
-				isSlow := shape.jobsPerPause > 0 || (route == "proxy" && !isSmall)
-				if testing.Short() && isSlow {
+				if testing.Short() && !isSmall {
 					continue
 				}
 
