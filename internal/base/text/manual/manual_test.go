@@ -53,11 +53,17 @@ func TestEveryCommandInALinkPrintsAPage(t *testing.T) {
 	slow.Skip(t)
 	command := regexp.MustCompile(`\(reprise help manual ([^)]+)\)`)
 
+	isChecked := map[string]bool{}
 	for _, name := range manual.Names() {
 		text, err := manual.Read(name)
 		expect.NoError(t, err)
 
 		for _, match := range command.FindAllStringSubmatch(text, -1) {
+			if isChecked[match[1]] {
+				continue
+			}
+			isChecked[match[1]] = true
+
 			if _, err := manual.Read(match[1]); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
