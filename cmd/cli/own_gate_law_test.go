@@ -28,7 +28,7 @@ func TestWhatASearchWritesPassesItsOwnGate(t *testing.T) {
 	seedText := os.Getenv("REPRISE_GATE_SEED")
 	seed, err := strconv.ParseUint(cmp.Or(seedText, "1"), 10, 64)
 	expect.NoError(t, err)
-	numQuestions := 24
+	numQuestions := 2 * len(gateLengths)
 	if seedText != "" {
 		numQuestions = 60
 	}
@@ -36,7 +36,7 @@ func TestWhatASearchWritesPassesItsOwnGate(t *testing.T) {
 	var numAnswers, numExempt, numWrong int
 	for i := range numQuestions {
 		isRight := t.Run(fmt.Sprint(i), func(t *testing.T) {
-			question := drawGateQuestion(t, rand.New(rand.NewPCG(seed, uint64(i))))
+			question := drawGateQuestion(t, i, rand.New(rand.NewPCG(seed, uint64(i))))
 			t.Logf("%s (%s)", question.command, question.traffic)
 
 			status, screen := question.run(t, question.command+" --jobs 1 --out answer")
@@ -77,14 +77,25 @@ type gateQuestion struct {
 	hasStatedLength bool
 }
 
-func drawGateQuestion(t *testing.T, random *rand.Rand) gateQuestion {
+// gateLengths begins with the default length, once for each kind of load.
+var gateLengths = []string{"", "", "", "--duration 5m", "--max-time 10m", "--max-time 1m", "--limit 500"}
+
+// drawGateQuestion takes the search, the kinds of load and traffic, and the length in turn, so that a few questions give
+// each of them to both searches. It draws the rest.
+func drawGateQuestion(t *testing.T, index int, random *rand.Rand) gateQuestion {
 	oneOf := func(values ...string) string { return values[random.IntN(len(values))] }
 	question := gateQuestion{dir: t.TempDir(), traffic: "mean lengths"}
 
+	loads := []string{"--concurrency " + oneOf("16", "64"), "--rate 8", "--users 16"}
+	load := loads[index%len(loads)]
+
 	traffic := "--input " + oneOf("500", "3000") + " --output 60"
-	if hasLog := random.IntN(4) > 0; hasLog {
+	if hasLog := index%5 != 2; hasLog {
 		numRows := []int{60, 150, 400, 1200}[random.IntN(4)]
 		numTurns := []int{1, 1, 4}[random.IntN(3)]
+		if strings.HasPrefix(load, "--users") { // users need sessions
+			numTurns = 4
+		}
 		traffic = "log.csv"
 		minOutputTokens := []int{20, 20, 120}[random.IntN(3)]
 		question.traffic = fmt.Sprintf("%d rows in sessions of %d, from %d tokens out", numRows, numTurns, minOutputTokens)
@@ -92,18 +103,20 @@ func drawGateQuestion(t *testing.T, random *rand.Rand) gateQuestion {
 		expect.NoError(t, os.WriteFile(filepath.Join(question.dir, traffic), log, 0o644))
 	}
 
-	load := oneOf("--concurrency 16", "--concurrency 64", "--rate 8", "--users 30")
 	search := "recommend " + load + " --vary tp=1 --max-gpus 12"
 	question.writtenFile = filepath.Join("answer", study.ConfigFile)
-	if isSweep := random.IntN(2) == 0; isSweep {
+	if isSweep := index%2 == 1; isSweep {
 		search = "sweep " + strings.Fields(load)[0] + " max"
 		question.writtenFile = filepath.Join("answer", study.BestTrialFile)
 	}
 
-	length := oneOf("", "", "", "", "--duration 5m", "--max-time 10m", "--max-time 1m", "--limit 500")
+	length := gateLengths[index/2%len(gateLengths)]
 	question.hasStatedLength = length != ""
 
 	slo := oneOf("p95_ttft<=2s", "p90_e2e<=5s", "ttft<=3s,tpot<=80ms")
+	if strings.HasPrefix(search, "recommend") {
+		search += " --vary router=" + oneOf("least_loaded", "cache_aware", "session_affinity")
+	}
 	question.command = strings.Join([]string{search, traffic, length, "--slo", slo, "--model qwen3-8b --gpu l40s"}, " ")
 	return question
 }
