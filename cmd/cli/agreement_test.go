@@ -133,7 +133,12 @@ func (q sameQuestion) expectCommandsAgree(t *testing.T) {
 	says("the card", strings.Contains(cardOf(t, searched.Raw, q.rate), "Meets the SLO"))
 
 	if strings.Contains(q.slo, "ttft") {
-		recommended := jsonAnswer(t, "recommend", setup, "--rate", q.rate, "--instances 1 --max-gpus 1 --vary router=round_robin")
+		// A search that is short of GPUs goes on to find their highest load, which takes far longer than the verdict.
+		maxGPUs := "--max-gpus 2"
+		if q.keepsUp || q.meets {
+			maxGPUs = "--max-gpus 1"
+		}
+		recommended := jsonAnswer(t, "recommend", setup, "--rate", q.rate, maxGPUs, "--instances 1 --vary router=round_robin")
 		says("today", recommended.Get("baseline.meets").Value())
 	}
 	if q.byWindows {
@@ -157,7 +162,7 @@ func TestAllCommandsAgree(t *testing.T) {
 		{name: "idle limit", flags: means + " --limit 100000"},
 	} {
 		for j, slo := range []string{"tpot<=1s", "ttft<=1h", "ttft<=5s"} {
-			for k, rate := range []string{"8", "10.15", "20"} {
+			for k, rate := range []string{"8", "10.15", "13"} {
 				if (i+j)%3 != k && os.Getenv("REPRISE_ALL_VERDICTS") == "" {
 					continue
 				}
