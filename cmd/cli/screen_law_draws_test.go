@@ -19,13 +19,17 @@ var screenDraws = []func(*screenUser) string{
 	(*screenUser).drawSweepOfSetups,
 	(*screenUser).drawSweepOfJob,
 	(*screenUser).drawSearchForMaxLoad,
-	(*screenUser).drawRecommendation,
+	(*screenUser).drawRecommendationForLog,
+	(*screenUser).drawRecommendationForMeans,
 	(*screenUser).drawComparison,
 	(*screenUser).drawComparison,
-	(*screenUser).drawExplanation,
-	(*screenUser).drawExplanation,
-	(*screenUser).drawFit,
-	(*screenUser).drawTraceInfo,
+	(*screenUser).drawExplanationOfRun,
+	(*screenUser).drawExplanationOfRequest,
+	(*screenUser).drawExplanationOfBenchmark,
+	(*screenUser).drawFitOfBenchmark,
+	(*screenUser).drawFitOfLog,
+	(*screenUser).drawInfoOnLog,
+	(*screenUser).drawInfoOnGeneratedTrace,
 }
 
 func (u *screenUser) oneOf(texts ...string) string { return drawItem(u.random, texts...) }
@@ -171,14 +175,18 @@ func aimedSweepDraws() (draws []func(*screenUser) string) {
 	return draws
 }
 
-func (u *screenUser) drawRecommendation() string {
-	gpus := append([]string{"--gpu l40s,h100 --price l40s=1,h100=2.9"}, screenGPUs...)
-	limits := []string{"--max-gpus 1", "--max-gpus 4", "--max-gpus 4"}
-	traffic := u.oneOf(
-		u.drawLog(),
+func (u *screenUser) drawRecommendationForLog() string { return u.drawRecommendation(u.drawLog()) }
+
+func (u *screenUser) drawRecommendationForMeans() string {
+	return u.drawRecommendation(u.oneOf(
 		"--input 3000 --output 30 --duration 2m "+u.oneOf("--rate 1", "--rate 4", "--concurrency 1", "--users 40"),
 		"--input 1000 --output 30 "+u.oneOf("--limit 1 --concurrency 1", "--limit 200 --concurrency 16"),
-	)
+	))
+}
+
+func (u *screenUser) drawRecommendation(traffic string) string {
+	gpus := append([]string{"--gpu l40s,h100 --price l40s=1,h100=2.9"}, screenGPUs...)
+	limits := []string{"--max-gpus 1", "--max-gpus 4", "--max-gpus 4"}
 	return "recommend --jobs 1 --vary tp=1 " + traffic + " " + u.drawEach(screenModels, gpus, limits, screenSLOs, screenDetails)
 }
 
@@ -198,17 +206,18 @@ func (u *screenUser) drawComparison() string {
 	return "compare " + options + base + " --" + changed
 }
 
-func (u *screenUser) drawExplanation() string {
-	switch u.oneOf("run", "run", "run", "request", "benchmark") {
-	case "benchmark":
-		return "explain " + u.drawBenchmarkResult() + " --model llama-3.1-8b --gpu h100"
-	case "request":
-		u.prepare("simulate --limit 20 --concurrency 4 "+u.drawLengths()+" "+u.drawEach(screenModels, screenGPUs), "run")
-		return "explain run " + u.oneOf("t0/0", "t1/0", "t15/0")
-	}
-
+func (u *screenUser) drawExplanationOfRun() string {
 	u.prepare(u.drawRun(), "run")
 	return "explain run"
+}
+
+func (u *screenUser) drawExplanationOfRequest() string {
+	u.prepare("simulate --limit 20 --concurrency 4 "+u.drawLengths()+" "+u.drawEach(screenModels, screenGPUs), "run")
+	return "explain run " + u.oneOf("t0/0", "t1/0", "t15/0")
+}
+
+func (u *screenUser) drawExplanationOfBenchmark() string {
+	return "explain " + u.drawBenchmarkResult() + " --model llama-3.1-8b --gpu h100"
 }
 
 // drawBenchmarkResult writes what vllm bench serve prints.
@@ -240,24 +249,25 @@ Median TPOT (ms):                        %.2[8]f
 		float64(numRequests*outputTokens)/durationS, ttftMs, tpotMs))
 }
 
-func (u *screenUser) drawFit() string {
-	if u.random.IntN(2) == 0 {
-		return "fit " + u.drawBenchmarkResult() + " --model llama-3.1-8b --gpu h100"
-	}
+func (u *screenUser) drawFitOfBenchmark() string {
+	return "fit " + u.drawBenchmarkResult() + " --model llama-3.1-8b --gpu h100"
+}
 
+func (u *screenUser) drawFitOfLog() string {
 	numRows := drawItem(u.random, 0, 1, 60, 300)
 	rows := strings.SplitAfter(textIn(u.t, filepath.Join(u.dir, "gateway.csv")), "\n")[:1+numRows]
 	log := u.write(fmt.Sprintf("timed-%d.csv", numRows), []byte(strings.Join(rows, "")))
 	return "fit --requests " + log + " --model llama-3.1-70b --gpu h100 --tp 4 --instances " + u.oneOf("1", "4", "4")
 }
 
-func (u *screenUser) drawTraceInfo() string {
-	trace := u.oneOf(u.drawLog(), u.drawLog(), "gateway.csv", "agents.jsonl", "generated.jsonl")
-	if trace == "generated.jsonl" {
-		shape := u.drawEach([]string{"--tasks 1", "--tasks 2", "--tasks 1000"}, []string{"--turns 1", "--turns 3"})
-		u.prepare("trace generate "+shape+" "+u.drawLengths(), trace)
-	}
-	return "trace info " + trace + " " + u.oneOf(screenDetails...)
+func (u *screenUser) drawInfoOnLog() string {
+	return "trace info " + u.oneOf(u.drawLog(), u.drawLog(), "gateway.csv", "agents.jsonl") + " " + u.oneOf(screenDetails...)
+}
+
+func (u *screenUser) drawInfoOnGeneratedTrace() string {
+	shape := u.drawEach([]string{"--tasks 1", "--tasks 2", "--tasks 1000"}, []string{"--turns 1", "--turns 3"})
+	u.prepare("trace generate "+shape+" "+u.drawLengths(), "generated.jsonl")
+	return "trace info generated.jsonl " + u.oneOf(screenDetails...)
 }
 
 func (u *screenUser) drawReplay() string {

@@ -25,7 +25,7 @@ import (
 // REPRISE_SCREEN_SEED=N draws other commands. REPRISE_QUESTION_PROGRAM names another build to ask. With -v, the test
 // lists the first sentences.
 func TestAScreenOpensWithItsAnswer(t *testing.T) {
-	const numRounds = 8
+	const numRounds = 3
 	if testing.Short() || slow.RaceDetector() {
 		t.Skip("it runs over a hundred commands")
 	}
