@@ -33,7 +33,7 @@ var baseCommands = []baseCommand{
 	{"simulate means", "simulate --input 900 --output 4 --rate 9 --limit 30" + smallFleet + "--json", "--input, --output, --cached"},
 	{"simulate images", "simulate --input 90 --output 4 --rate 9 --limit 30 --images 2 --image-size 300 --gpu h100-sxm --model qwen3-vl-8b --json", "--images, --image-size"},
 	{"sweep", "sweep t.csv" + smallFleet + "--vary engine.block_size=16,64 --json", ""},
-	{"recommend", "recommend t.csv" + smallSystem + "--slo ttft<=60ms --attain 85% --vary tp=1 --max-gpus 1 --json", ""},
+	{"recommend", "recommend t.csv" + smallSystem + "--slo ttft<=60ms --attain 85% --vary tp=1 --max-gpus 1 --margin 0 --json", ""},
 	{"recommend answer", "recommend t.csv" + smallSystem + "--slo ttft<=250ms --attain 85% " + smallSearch, answerFlags},
 	{"recommend frontier", "recommend t.csv" + smallSystem + "--frontier --set engine.max_num_seqs=4 " + smallSearch,
 		"--instances, --rate, --attain, cluster.faults, cluster.scaling.*, metrics.*, output.*"},
