@@ -27,7 +27,7 @@ import (
 func TestAScreenOpensWithItsAnswer(t *testing.T) {
 	const numRounds = 3
 	if testing.Short() || slow.RaceDetector() {
-		t.Skip("it runs over a hundred commands")
+		t.Skip("it runs dozens of commands")
 	}
 
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("REPRISE_SCREEN_SEED"), "1"), 10, 64)
