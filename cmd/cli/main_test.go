@@ -21,11 +21,18 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the terminal sessions in testdata/script.
 func TestScripts(t *testing.T) {
+	// The scripts share Python's bytecode, so that each policy program need not compile the package again.
+	bytecodeDir := t.TempDir()
+	setUp := func(env *testscript.Env) error {
+		env.Setenv("PYTHONPYCACHEPREFIX", bytecodeDir)
+		return setUpScript(env)
+	}
+
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		UpdateScripts:       os.Getenv("REPRISE_UPDATE_SCRIPTS") != "",
-		Setup:               setUpScript,
+		Setup:               setUp,
 		Cmds:                scriptCommands,
 	})
 }
@@ -89,6 +96,5 @@ func withExamples(env *testscript.Env) error {
 
 	env.Setenv("PYTHONPATH", filepath.Join(examples, "..", "python"))
 	env.Setenv("GOGC", os.Getenv("GOGC"))
-	env.Setenv("PYTHONDONTWRITEBYTECODE", "1")
 	return os.CopyFS(filepath.Join(env.WorkDir, "examples"), os.DirFS(examples))
 }
