@@ -30,7 +30,7 @@ func TestEveryWinnerCanBeMeasured(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "winners.txtar")
 	expect.NoError(t, os.WriteFile(file, []byte(script), 0o666))
 
-	testscript.Run(t, testscript.Params{Files: []string{file}, Setup: setUpScript})
+	testscript.Run(t, testscript.Params{Files: []string{file}, Setup: scriptSetup(t)})
 }
 
 // The bash blocks that name a server or the recorder run in order, with a simulated server for each address.

@@ -21,18 +21,11 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the terminal sessions in testdata/script.
 func TestScripts(t *testing.T) {
-	// The scripts share Python's bytecode, so that each policy program need not compile the package again.
-	bytecodeDir := t.TempDir()
-	setUp := func(env *testscript.Env) error {
-		env.Setenv("PYTHONPYCACHEPREFIX", bytecodeDir)
-		return setUpScript(env)
-	}
-
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		UpdateScripts:       os.Getenv("REPRISE_UPDATE_SCRIPTS") != "",
-		Setup:               setUp,
+		Setup:               scriptSetup(t),
 		Cmds:                scriptCommands,
 	})
 }
@@ -57,12 +50,20 @@ var slowScripts = []string{
 	"vocabulary", "void", "which-mistake", "why",
 }
 
-func setUpScript(env *testscript.Env) error {
-	if slices.Contains(slowScripts, strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")) {
-		slow.Skip(env.T())
+// scriptSetup prepares the scripts of a test. They share a folder for Python's bytecode, so that policy programs
+// compile the package once, and write nothing into the checkout.
+func scriptSetup(t *testing.T) func(*testscript.Env) error {
+	bytecodeDir := t.TempDir()
+
+	return func(env *testscript.Env) error {
+		if slices.Contains(slowScripts, strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")) {
+			slow.Skip(env.T())
+		}
+
+		env.Setenv("PYTHONPYCACHEPREFIX", bytecodeDir)
+		followAdvice(env)
+		return withExamples(env)
 	}
-	followAdvice(env)
-	return withExamples(env)
 }
 
 // expectExitCode runs a command and checks its exit code:
