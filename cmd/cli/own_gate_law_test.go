@@ -105,7 +105,8 @@ func drawGateQuestion(t *testing.T, index int, random *rand.Rand) gateQuestion {
 
 	search := "recommend " + load + " --vary tp=1 --max-gpus 12"
 	question.writtenFile = filepath.Join("answer", study.ConfigFile)
-	if isSweep := index%2 == 1; isSweep {
+	isSweep := index%2 == 1
+	if isSweep {
 		search = "sweep " + strings.Fields(load)[0] + " max"
 		question.writtenFile = filepath.Join("answer", study.BestTrialFile)
 	}
@@ -114,7 +115,7 @@ func drawGateQuestion(t *testing.T, index int, random *rand.Rand) gateQuestion {
 	question.hasStatedLength = length != ""
 
 	slo := oneOf("p95_ttft<=2s", "p90_e2e<=5s", "ttft<=3s,tpot<=80ms")
-	if strings.HasPrefix(search, "recommend") {
+	if !isSweep {
 		search += " --vary router=" + oneOf("least_loaded", "cache_aware", "session_affinity")
 	}
 	question.command = strings.Join([]string{search, traffic, length, "--slo", slo, "--model qwen3-8b --gpu l40s"}, " ")
