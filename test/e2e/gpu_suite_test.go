@@ -83,6 +83,8 @@ func TestTheGPUSuiteRunsOnACPU(t *testing.T) {
 		Loads:     cpuLoads,
 		Progress:  t.Output(),
 		Command:   func(launch suite.Launch) *exec.Cmd { return cpuServerCommand(launch, newerVLLM) },
+		// This only ends a hang. On a loaded machine, each of the three servers takes minutes to start.
+		TimePerModel: 3 * readyWithin,
 		// A fit refuses a server that is many times slower than its GPU.
 		PredictionFlags: []string{"--set", "latency.speedup=0.1"},
 	})

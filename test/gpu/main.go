@@ -75,6 +75,8 @@ func readOptions() (suite.Options, error) {
 		Models:    models,
 		Loads:     suite.GPULoads,
 		Progress:  os.Stderr,
+		// This leaves time to stop the servers within ten minutes.
+		TimePerModel: 10*time.Minute - 20*time.Second,
 		Command: func(launch suite.Launch) *exec.Cmd {
 			return exec.Command(vllm, append([]string{"serve", launch.ModelDir}, launch.Flags...)...)
 		},

@@ -18,9 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/hardware"
 )
 
-// timePerModel covers all servers of a model, with their starts. It leaves time to stop them within ten minutes.
-const timePerModel = 10*time.Minute - 20*time.Second
-
 // Options say what the suite runs.
 type Options struct {
 	Reprise   string // the program
@@ -30,6 +27,8 @@ type Options struct {
 	Models    []*arch.Model
 	Loads     Loads
 	Progress  io.Writer
+	// TimePerModel limits all servers of a model together, with their starts.
+	TimePerModel time.Duration
 	// Command returns the command that starts a server. The suite sets its environment.
 	Command func(Launch) *exec.Cmd
 	// PredictionFlags are added to every simulation and to the fit.
@@ -89,7 +88,8 @@ func Run(ctx context.Context, options Options) (*Table, error) {
 
 // testModel runs the three servers of a model. A failure on one of them does not keep the others from being measured.
 func (r *modelRun) testModel(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, timePerModel, errors.New("the model's ten minutes are over"))
+	timeIsOver := fmt.Errorf("the model's time of %s is over", r.TimePerModel)
+	ctx, cancel := context.WithTimeoutCause(ctx, r.TimePerModel, timeIsOver)
 	defer cancel()
 
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
