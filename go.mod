@@ -3,7 +3,7 @@ module github.com/reprise-sim/reprise
 go 1.27.0
 
 require (
-	github.com/VictoriaMetrics/metricsql v0.87.6
+	github.com/VictoriaMetrics/metricsql v0.88.0
 	github.com/andybalholm/brotli v1.4.0
 	github.com/ardanlabs/jinja v1.15.0
 	github.com/cockroachdb/datadriven v1.0.3
@@ -13,7 +13,7 @@ require (
 	github.com/goccy/go-yaml v1.19.2
 	github.com/jedib0t/go-pretty/v6 v6.10.0
 	github.com/klauspost/compress v1.21.1
-	github.com/parquet-go/parquet-go v0.34.2
+	github.com/parquet-go/parquet-go v0.34.3
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.75.0
