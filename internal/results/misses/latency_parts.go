@@ -273,26 +273,20 @@ func (parts Parts) MarshalJSON() ([]byte, error) {
 }
 
 // meanParts turns times that were summed over n calls or tasks into means, the longest first.
-// Parts with the same key are merged, except for retries and unstreamed time, which keep their own rows.
+// Parts with the same words are merged.
 func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
 	const minMs = 1e-6 // times are whole nanoseconds
-	var separate Parts
 	for p, sum := range t {
 		name, ms := partNames[p], sum/float64(max(n, 1))
 		totalMs += ms
 
-		list := &parts
-		if slices.Contains([]latencyPart{partRetries, partHiddenReasoning, partUnstreamed}, latencyPart(p)) {
-			list = &separate
-		}
-		if i := slices.IndexFunc(*list, func(o Part) bool { return o.Key == name.key }); i >= 0 {
-			(*list)[i].Ms += ms
+		if i := slices.IndexFunc(parts, func(o Part) bool { return o.Words == name.words }); i >= 0 {
+			parts[i].Ms += ms
 		} else if ms >= minMs {
-			*list = append(*list, Part{name.key, name.words, ms})
+			parts = append(parts, Part{name.key, name.words, ms})
 		}
 	}
 
-	parts = append(parts, separate...)
 	slices.SortStableFunc(parts, func(a, b Part) int { return cmp.Compare(b.Ms, a.Ms) })
 	return parts, totalMs
 }

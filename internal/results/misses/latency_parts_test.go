@@ -1,6 +1,7 @@
 package misses
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"strings"
@@ -226,15 +227,27 @@ func TestAServerThatReportsNoTimesLeavesThemUnreported(t *testing.T) {
 		partTimes{partUnreported: 1000, partDecode: 600})
 }
 
-func TestPartsWithOneKeyAreListedTogether(t *testing.T) {
-	sum := partTimes{partRouting: 2, partClientLag: 4, partQueue: 20, partKVLoads: 2e-6, partRest: 1e-6}
+func TestPartsWithOneKeyKeepTheirWordsAndMergeOnlyInJSON(t *testing.T) {
+	sum := partTimes{partOthersPrefill: 100, partInterruptions: 900}
+
+	parts, totalMs := sum.meanParts(1)
+	encoded, err := json.Marshal(parts)
+
+	expect.NoError(t, err)
+	expect.Says(t, "after the first token", parts.lines(totalMs), "900 ms  stalls for other requests' prefills")
+	expect.Says(t, "before it", parts.lines(totalMs), "100 ms  work for other requests during the prefill")
+	expect.Equal(t, "JSON", string(encoded), `{"others_prefill":1000}`)
+}
+
+func TestPartsWithTheSameWordsAreListedTogether(t *testing.T) {
+	sum := partTimes{partRecompute: 2, partRecomputeLater: 4, partQueue: 20, partKVLoads: 2e-6, partRest: 1e-6}
 
 	parts, _ := sum.meanParts(2)
 	var got []string
 	for _, p := range parts {
 		got = append(got, fmt.Sprint(p.Key, " ", p.Ms))
 	}
-	expect.Same(t, "means down to a nanosecond", got, "[queue 10 routing 3 loads 1e-06]")
+	expect.Same(t, "means down to a nanosecond", got, "[queue 10 recompute 3 loads 1e-06]")
 
 	lines := Parts{{Words: "Shown.", Ms: 2}, {Words: "Too short.", Ms: 1.9}}.lines(1000)
 	expect.Same(t, "lines from 0.2 %", fmt.Sprintf("%q", lines), `["      2 ms  Shown."]`)
