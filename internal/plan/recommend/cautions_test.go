@@ -180,6 +180,18 @@ func TestACheaperFleetThatFailsOnlyAtTheStartIsNamed(t *testing.T) {
 	expect.Says(t, err, wordsOf(found), "a cheaper fleet of 2 GPUs")
 }
 
+// Three slots start together on one instance. With one place two of them wait, and with two places only one does.
+func TestTheStartIsQuotedFromTheNearestMissOfEqualCost(t *testing.T) {
+	log := writeRequestLog(t, 3, func(int) (int, int, int) { return 0, 10, 1 })
+	question := serialQuestion(log, "sla.ttft_ms=1500", "arrival={mode: concurrency, concurrency: 3}")
+	question.vary = append(question.vary, "engine.max_num_seqs=1,2")
+	s, best := ranOn(t, question, 2)
+
+	found, err := checkCommonStart(t.Context(), s, best)
+
+	expect.Says(t, err, wordsOf(found), "a cheaper fleet of 1 GPU*1 of the 3 requests")
+}
+
 func TestLockStepIsNamedOnlyIfItMaySinkTheSmallerFleet(t *testing.T) {
 	smaller := withCodes("rejected", "lock_step")
 	expect.Same(t, "named", wordsOf(lockStepFindings(smaller, withCodes())), "lock_step caution With one instance fewer: It happened.\n")

@@ -215,9 +215,13 @@ func checkCommonStart(
 		return nil, err
 	}
 
+	// The finding names no setup, so among fleets of equal cost it quotes the nearest miss.
+	isBetter := func(a, b *search.Outcome) bool {
+		return cmp.Or(cmp.Compare(a.Cost(), b.Cost()), s.CompareNearness(a, b)) < 0
+	}
 	var cheapest *search.Outcome
 	for _, o := range outcomes {
-		if o.FailsByStart(&scope.Lab.Target) && (cheapest == nil || o.Cost() < cheapest.Cost()) {
+		if o.FailsByStart(&scope.Lab.Target) && (cheapest == nil || isBetter(o, cheapest)) {
 			cheapest = o
 		}
 	}

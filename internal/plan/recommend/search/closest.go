@@ -17,14 +17,14 @@ func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Ou
 		return nil, err
 	}
 	return slices.MinFunc(outcomes, func(a, b *Outcome) int {
-		return cmp.Or(s.compareNearness(a, b), cmp.Compare(a.Cost(), b.Cost()), space.InGridOrder(a.Candidate, b.Candidate))
+		return cmp.Or(s.CompareNearness(a, b), cmp.Compare(a.Cost(), b.Cost()), space.InGridOrder(a.Candidate, b.Candidate))
 	}), nil
 }
 
-// compareNearness puts the higher attainment first. Among misses with the same attainment, such as 0, the fewer lost
+// CompareNearness puts the higher attainment first. Among misses with the same attainment, such as 0, the fewer lost
 // requests and then the worst latency decide. A single pool is easier to describe, so several pools must then be 5 %
 // nearer: 1.45 times a limit does not beat a single pool's 1.5.
-func (s *Search) compareNearness(a, b *Outcome) int {
+func (s *Search) CompareNearness(a, b *Outcome) int {
 	byAttainment := cmp.Or(
 		cmp.Compare(space.OneIf(!a.Passed), space.OneIf(!b.Passed)),
 		cmp.Compare(b.Attained(), a.Attained()),

@@ -53,7 +53,7 @@ func (t *idleTest) run(ctx context.Context) ([]*Outcome, error) {
 		return nil, nil
 	}
 
-	slices.SortStableFunc(t.misses, t.search.compareNearness)
+	slices.SortStableFunc(t.misses, t.search.CompareNearness)
 	losesRequests := t.misses[0].Misses.NotCompleted > 0 // then the latency is not the cause
 	if losesRequests {
 		return nil, nil

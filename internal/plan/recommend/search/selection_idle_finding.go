@@ -147,7 +147,7 @@ func (sel *Selection) idleMisses(ctx context.Context) (nearest, ofClosest *Outco
 
 	// The order of the faster servers may not hold at this speed.
 	ofClosest, err = atSearchSpeed(misses[closestIndex])
-	if err != nil || sel.baseSearch.compareNearness(ofClosest, nearest) <= 0 {
+	if err != nil || sel.baseSearch.CompareNearness(ofClosest, nearest) <= 0 {
 		return ofClosest, ofClosest, err
 	}
 	return nearest, ofClosest, nil
