@@ -194,11 +194,7 @@ func (v *SweepView) doubtDrafts(answer *sweepAnswer, series []draftSeries) (text
 			leader, rival = rival, leader
 		}
 		if compare.DraftsError.Covers(compare.PredictedLead(rival.Number(key) / leader.Number(key))) {
-			doubt := v.doubtLeads(answer, "", leader, []*ranking.Trial{rival})
-			if len(series) > 1 {
-				doubt = human.Capitalize(one.where) + ", " + human.LowerFirst(doubt)
-			}
-			return doubt + " Measure a server with and without drafts."
+			return v.doubtLeads(answer, "", leader, []*ranking.Trial{rival}) + " Measure a server with and without drafts."
 		}
 	}
 	return text

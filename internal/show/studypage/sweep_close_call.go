@@ -7,18 +7,23 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/ranking"
+	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // doubtLeads returns a sentence on a leader's leads over its close rivals, or "" if the answer has doubted them all
-// already. Each pair is named by the settings in which the two differ. figureName is "" if the sentence follows the
-// one that names the figure.
+// already. Each pair is named by the settings in which the two differ, and then by those that they share. figureName is
+// "" if the sentence follows the one that names the figure.
 func (v *SweepView) doubtLeads(answer *sweepAnswer, figureName string, leader *ranking.Trial, rivals []*ranking.Trial) string {
 	var leads []string
 	for _, rival := range rivals {
 		axes := v.axesBetween(leader, rival)
 		name := func(t *ranking.Trial) string { return nameInList(placeOf(v.Sweep, axes, t.Record)) }
 
-		if lead := "of " + name(leader) + " over " + name(rival); !slices.Contains(answer.doubtedLeads, lead) {
+		lead := "of " + name(leader) + " over " + name(rival)
+		if where := v.sharedPlace(leader, rival).Where(); where != "" {
+			lead += " (both " + where + ")"
+		}
+		if !slices.Contains(answer.doubtedLeads, lead) {
 			leads = append(leads, lead)
 			answer.doubtedLeads = append(answer.doubtedLeads, lead)
 		}
@@ -43,6 +48,12 @@ func (v *SweepView) doubtLeads(answer *sweepAnswer, figureName string, leader *r
 // axesBetween returns the axes on which the setups of two trials differ.
 func (v *SweepView) axesBetween(a, b *ranking.Trial) []string {
 	return lists.Filter(withoutSeed(withoutLoad(v.Sweep)), func(axis string) bool { return a.Record[axis] != b.Record[axis] })
+}
+
+// sharedPlace returns the place of two trials on the axes that the sweep varies, but on which the two agree.
+func (v *SweepView) sharedPlace(a, b *ranking.Trial) study.Place {
+	isShared := func(axis string) bool { return a.Record[axis] == b.Record[axis] }
+	return placeOf(v.Sweep, lists.Filter(withoutSeed(namingAxes(v.Sweep, v.records)), isShared), a.Record)
 }
 
 // doubtSpeed returns a sentence on the close leads of the fastest trial, or "". leader may be nil.

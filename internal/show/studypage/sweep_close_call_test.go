@@ -69,6 +69,28 @@ func TestACloseLeadIsDoubtedInWhicheverFigureChoseTheWinner(t *testing.T) {
 	}
 }
 
+func TestACloseLeadNamesTheVariedSettingsThatItsPairShares(t *testing.T) {
+	s := &study.Sweep{Target: ttftWithinOneSecond, Axes: []string{tunable.GPU, "cluster.num_instances", "engine.max_num_seqs"}}
+	records := recordsOf(`
+		latency.gpu resolved_gpu cluster.num_instances engine.max_num_seqs meets attainment usd_per_hour p99_ttft_ms
+		a           a            1                     8                   false 0.5        5            3000
+		a           a            2                     8                   true  1          10           630
+		b           b            1                     8                   false 0.5        5            2000
+		b           b            2                     8                   true  1          10           518`)
+
+	answer := viewOfRecords(s, records).Screen(false)[0].Title
+
+	wantAll(t, answer, "the lead of b over a (both with 2 instances) is within the prediction error.")
+}
+
+func TestADoubtOfDraftsNamesItsLoadOnce(t *testing.T) {
+	s, records := draftSweep("0,1,10,true 2,1,5,true 0,8,20,true 2,8,21,true")
+
+	answer := viewOfRecords(s, records).Screen(false)[0].Title
+
+	wantAll(t, answer, ". The lead of 0 drafts over 2 drafts (both at concurrency 8) is within the prediction error.")
+}
+
 func TestARecommendationDoubtsACloseLeadInAPredictedFigure(t *testing.T) {
 	fleetOn := func(gpu string, jobUSD float64) *study.Fleet {
 		return &study.Fleet{
