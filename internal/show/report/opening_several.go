@@ -32,6 +32,26 @@ func (s *system) label() string {
 	return s.name
 }
 
+// nameOfWorstRun names the run that has the system's worst value of a metric, which worstOf gives for any runs. The
+// system's own name would mislead, because it may be that of its first run.
+func (s *system) nameOfWorstRun(worstOf func([]*run) float64) string {
+	worst := worstOf(s.runs)
+	for _, r := range s.runs {
+		if cmp.Compare(worstOf([]*run{r}), worst) == 0 { // NaN equals NaN
+			return r.Name
+		}
+	}
+	return s.name
+}
+
+// nameForMean names the system beside the mean of a metric, with a remark if its runs differ in that metric.
+func (s *system) nameForMean(metric func(*run) float64) string {
+	if page.All(s.runs, func(r *run) bool { return metric(r) == metric(s.runs[0]) }) {
+		return s.name
+	}
+	return fmt.Sprintf("%s (mean of %d runs)", s.name, len(s.runs))
+}
+
 // maxCards is the number of systems up to which each gets a card. More get the rows of a table.
 const maxCards = 4
 
@@ -251,7 +271,7 @@ func (rep *Report) describeAttainments(systems []system) string {
 		if attainment := meanOf(s.runs, (*run).attainment); !math.IsNaN(attainment) {
 			attainments = append(attainments, attainment)
 			bounds = page.AppendNew(bounds, s.runs[0].Targets().String())
-			perSystem = append(perSystem, page.FormatAttainment(&attainment)+" in "+s.name)
+			perSystem = append(perSystem, page.FormatAttainment(&attainment)+" in "+s.nameForMean((*run).attainment))
 		}
 	}
 

@@ -82,12 +82,22 @@ func describeOtherMisses(systems []system, showsFigures bool) (sentences []strin
 		withOtherCause := slices.IndexFunc(s.runs, func(r *run) bool { return r.verdictReason() != "" })
 		switch {
 		case results.Missed() && !(showsFigures && isSameObjective(s.runs, systems)):
-			sentences = append(sentences, fmt.Sprintf("In %s, %v.", s.name, results.Tightest()))
+			tightest := results.Tightest()
+			sentences = append(sentences, fmt.Sprintf("In %s, %v.", s.nameOfWorstRun(worstValueOf(tightest)), tightest))
 		case withOtherCause >= 0:
-			sentences = append(sentences, "In "+s.name+", "+s.runs[withOtherCause].verdictReason()+".")
+			r := s.runs[withOtherCause]
+			sentences = append(sentences, "In "+r.Name+", "+r.verdictReason()+".")
 		}
 	}
 	return sentences
+}
+
+// worstValueOf returns a function that gives the worst value of an objective in some runs, or NaN.
+func worstValueOf(o *metrics.ObjectiveResult) func([]*run) float64 {
+	return func(group []*run) float64 {
+		result := cmp.Or(worstObjectives(group).Find(*o), &metrics.ObjectiveResult{})
+		return page.OrNaN(result.ValueMs)
+	}
 }
 
 // decidingObjective returns the tightest objective of some systems. It returns nil if they have none, or if only their
@@ -118,9 +128,9 @@ func describeSLOFigures(systems []system, haveOneSLO bool) string {
 	name := "attainment"
 	limit := fmt.Sprintf(" (%.6g %% required)", 100*systems[0].runs[0].target.Attain)
 	format := human.Attainment
-	valueOf := func(s system) float64 {
+	worstOf := func(group []*run) float64 {
 		lowest := math.Inf(1)
-		for _, r := range s.runs {
+		for _, r := range group {
 			_, ofWeakestClass := r.weakestClass()
 			if r.Targets().OwnTargets() == nil {
 				ofWeakestClass = r.attainment()
@@ -136,17 +146,14 @@ func describeSLOFigures(systems []system, haveOneSLO bool) string {
 		name = o.Label()
 		limit = " (limit " + human.Bound(o.LimitMs) + ")"
 		format = human.Duration
-		valueOf = func(s system) float64 {
-			result := cmp.Or(worstObjectives(s.runs).Find(*o), &metrics.ObjectiveResult{})
-			return page.OrNaN(result.ValueMs)
-		}
+		worstOf = worstValueOf(o)
 	}
 
 	var values []float64
 	var perSystem []string
 	for _, s := range systems {
-		values = append(values, valueOf(s))
-		perSystem = append(perSystem, format(valueOf(s))+" in "+s.name)
+		values = append(values, worstOf(s.runs))
+		perSystem = append(perSystem, format(worstOf(s.runs))+" in "+s.nameOfWorstRun(worstOf))
 	}
 
 	switch {
@@ -156,6 +163,8 @@ func describeSLOFigures(systems []system, haveOneSLO bool) string {
 		return name + " is " + format(values[0]) + " in the worst run" + limit
 	case len(systems) > maxCards:
 		return name + " is " + formatRange(format(slices.Min(values)), format(slices.Max(values))) + limit
+	case slices.ContainsFunc(systems, func(s system) bool { return len(s.runs) > 1 }):
+		return name + " is " + page.ListOf(perSystem) + ", the worst run of each setup" + limit
 	}
 	return name + " is " + page.ListOf(perSystem) + limit
 }
@@ -167,14 +176,13 @@ func (rep *Report) describeCheapest(systems []system) string {
 		return ""
 	}
 
-	cost := func(s system) float64 {
-		return meanOf(s.runs, func(r *run) float64 {
-			if r.IsBatchJob() {
-				return rep.usdOfRun(r)
-			}
-			return rep.usdPerGPUHour(r) * rep.meanGPUs(r)
-		})
+	costOfRun := func(r *run) float64 {
+		if r.IsBatchJob() {
+			return rep.usdOfRun(r)
+		}
+		return rep.usdPerGPUHour(r) * rep.meanGPUs(r)
 	}
+	cost := func(s system) float64 { return meanOf(s.runs, costOfRun) }
 
 	first := systems[0].runs[0]
 	comparable := func(s system) bool {
@@ -191,8 +199,8 @@ func (rep *Report) describeCheapest(systems []system) string {
 	if first.IsBatchJob() {
 		basis = " for the job"
 	}
-	text := sorted[0].name + " costs least: " + page.Dollars(cost(sorted[0])) + basis +
-		", against " + page.Dollars(cost(sorted[1])) + " for " + sorted[1].name
+	text := sorted[0].nameForMean(costOfRun) + " costs least: " + page.Dollars(cost(sorted[0])) + basis +
+		", against " + page.Dollars(cost(sorted[1])) + " for " + sorted[1].nameForMean(costOfRun)
 
 	if isCloseCost(sorted[0].runs[0], sorted[1].runs[0], cost(sorted[1])/cost(sorted[0])) {
 		text += withinPredictionError

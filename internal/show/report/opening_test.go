@@ -114,6 +114,25 @@ func TestTheSystemToTakeLeadsAComparison(t *testing.T) {
 	}
 }
 
+// Each system is named after its first run, which meets the SLO, while its second run is slower and misses it.
+func TestAFigureOfSeveralRunsIsNotGivenToTheFirst(t *testing.T) {
+	const slower = "latency.speedup=0.001"
+	const objective = "sla={ttft_ms: null, itl_ms: null, objectives: [{metric: ttft, statistic: mean, limit_ms: 10000}]}"
+	twoSystems := func(sla string) (*Report, []system) {
+		dirs := []string{onH100(t, "a1", sla), onH100(t, "a2", sla, slower), onH100(t, "b1", sla)}
+		rep := reportOf(t, dirs...)
+		return rep, []system{{name: "a1", runs: rep.runs[:2]}, {name: "b1", runs: rep.runs[2:]}}
+	}
+
+	rep, systems := twoSystems("sla={ttft_ms: 10000}")
+	wantAll(t, describeSLOFigures(systems, true), "attainment is 0.0 % in a2 and 100.0 % in b1, the worst run of each setup")
+	wantAll(t, rep.describeAttainments(systems), "50.0 % in a1 (mean of 2 runs) and 100.0 % in b1.")
+
+	_, systems = twoSystems(objective)
+	wantAll(t, describeSLOFigures(systems, true), " in a2 and ")
+	wantAll(t, fmt.Sprint(describeOtherMisses(systems, false)), "In a2, mean TTFT")
+}
+
 func TestAChangeIsWordedWhole(t *testing.T) {
 	for _, c := range []struct{ changed, base, want string }{
 		{"3 × the recorded load", "2 × the recorded load", "3 × the recorded load instead of 2"},
