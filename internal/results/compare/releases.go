@@ -3,6 +3,7 @@ package compare
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -71,9 +72,14 @@ func onlyOneHasPilotedStart(base, new *comparedRun) bool {
 	})
 }
 
+// statesStartupTime reports whether the user has given a start-up time above 0, for the whole fleet or for some pool.
 func (r *comparedRun) statesStartupTime() bool {
-	const startupKey = "cluster.scaling.startup_ms"
-	return r.Setting(startupKey).Num > 0 && !r.isDerived(startupKey)
+	for key := range Settings(r.Run) {
+		if strings.HasSuffix(key, ".scaling.startup_ms") && r.Setting(key).Num > 0 && !r.isDerived(key) {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *comparedRun) hasGeneratedTraffic() bool {

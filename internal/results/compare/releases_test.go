@@ -107,3 +107,18 @@ func TestAPilotedStartIsNotGatedAgainstAnotherReleasesColdStart(t *testing.T) {
 		expect.Equal(t, name, result.GateOutcome(), test.want)
 	}
 }
+
+func TestAPoolsOwnStartupTimeMakesAColdBaselineStaleToo(t *testing.T) {
+	for _, config := range []string{
+		`{"cluster": {"decode": {"scaling": {"policy": "slo", "startup_ms": 60000}}}}`,
+		`{"cluster": {"buckets": [{"scaling": {"policy": "slo", "startup_ms": 60000}}]}}`,
+	} {
+		cold := runFixture{version: "0.19.0", config: config, pool: &metrics.Deployment{Instances: 1}}
+		piloted := runFixture{version: "0.20.0", config: config, pool: &metrics.Deployment{Instances: 4, InstancesAssumed: true}}
+
+		result, err := compareFixturePair(t, cold, piloted, Options{Gates: []Gate{{Key: "p90_ttft", Limit: 0.1}}})
+
+		expect.NoError(t, err)
+		expect.Equal(t, config, result.GateOutcome(), Undecided)
+	}
+}
