@@ -49,7 +49,7 @@ type quarterTracker struct {
 	quarterIndex                  float64 // of the current quarter
 	current                       periodCounts
 	previous                      periodCounts // of the quarter just before the current one
-	numRequests                   int64
+	currentLoad, totalLoad        offeredLoad
 	worst                         *Quarter
 	countsByDay                   map[int]periodCounts // of the quarters that have ended
 
@@ -59,8 +59,18 @@ type quarterTracker struct {
 	lastIsShortEnd bool // it is less than a quarter of an hour
 }
 
+// offeredLoad is what the requests of a period have asked for.
+type offeredLoad struct{ requests, inputTokens, outputTokens float64 }
+
+func (l *offeredLoad) add(r *Row) {
+	l.requests++
+	l.inputTokens += float64(r.InputTokens)
+	l.outputTokens += float64(r.RequestedTokens)
+}
+
 // add counts a measured request.
-func (q *quarterTracker) add(arrivalMs float64, good bool) {
+func (q *quarterTracker) add(r *Row, good bool) {
+	arrivalMs := r.ArrivalMs
 	if q.numQuarters == 0 {
 		q.firstArrivalMs = arrivalMs
 		q.numQuarters = 1
@@ -74,12 +84,14 @@ func (q *quarterTracker) add(arrivalMs float64, good bool) {
 			q.previous = q.current
 		}
 		q.current = periodCounts{}
+		q.currentLoad = offeredLoad{}
 		q.quarterIndex = index
 		q.numQuarters++
 	}
 
 	q.lastArrivalMs = max(q.lastArrivalMs, arrivalMs)
-	q.numRequests++
+	q.currentLoad.add(r)
+	q.totalLoad.add(r)
 	q.current.requests++
 	if good {
 		q.current.good++
@@ -107,18 +119,16 @@ func (q *quarterTracker) addToDay() {
 }
 
 // endLastQuarter judges the last period of a run. A few minutes of steady traffic vary far more than a quarter of an hour
-// does, so an unfinished quarter joins the one before it. It stands alone, with its own length, if it is a peak of the
-// arrivals, or if it may show that a closed loop falls behind.
+// does, so an unfinished quarter joins the one before it. It stands alone, with its own length, if it is a peak, or if
+// it may show that a closed loop falls behind.
 func (q *quarterTracker) endLastQuarter(closedLoop bool) {
-	const minFinishedMs, peakFactor = 14 * minuteMs, 1.5
+	const minFinishedMs = 14 * minuteMs
 	q.addToDay()
 
 	q.last = q.wholeQuarter(q.quarterIndex)
 	counts := q.current
 	if lengthMs := q.lastArrivalMs - q.last.StartMs; lengthMs < minFinishedMs && q.quarterIndex > 0 {
-		earlierPerMs := float64(q.numRequests-counts.requests) / (q.quarterIndex * quarterMs)
-		isPeak := float64(counts.requests) >= peakFactor*earlierPerMs*lengthMs && counts.requests >= minQuarterRequests
-		q.lastIsShortEnd = closedLoop || isPeak
+		q.lastIsShortEnd = closedLoop || q.endsInPeak(lengthMs)
 		q.lastIsJoined = !q.lastIsShortEnd
 		q.last.LengthMs = lengthMs
 	}
@@ -129,6 +139,22 @@ func (q *quarterTracker) endLastQuarter(closedLoop bool) {
 		counts = counts.plus(q.previous)
 	}
 	q.judge(q.last, counts)
+}
+
+// endsInPeak reports whether the current quarter, which has lasted lengthMs, has requests or their tokens at a clearly
+// higher rate than the time before it.
+func (q *quarterTracker) endsInPeak(lengthMs float64) bool {
+	const peakFactor = 1.5
+	exceedsEarlierRate := func(last, total float64) bool {
+		earlierPerMs := (total - last) / (q.quarterIndex * quarterMs)
+		return last > 0 && last >= peakFactor*earlierPerMs*lengthMs
+	}
+
+	last, total := q.currentLoad, q.totalLoad
+	isHeavier := exceedsEarlierRate(last.requests, total.requests) ||
+		exceedsEarlierRate(last.inputTokens, total.inputTokens) ||
+		exceedsEarlierRate(last.outputTokens, total.outputTokens)
+	return isHeavier && q.current.requests >= minQuarterRequests
 }
 
 // describe names a period of the run after the word "in".

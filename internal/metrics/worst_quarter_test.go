@@ -76,24 +76,27 @@ func TestAnUnfinishedQuarterJoinsTheOneBeforeUnlessItIsAPeak(t *testing.T) {
 	const tailMs = 3 * minuteMs
 	for _, c := range []struct {
 		name               string
-		numLast, numMissed int // in the three minutes after two hours of one request a second
+		numLast, numMissed int   // in the three minutes after two hours of one request a second
+		extraInput         int32 // prompt tokens of each of those, beyond the usual 1,000
 		closedLoop         bool
 		want               string
 	}{
 		{name: "a short dip", numLast: 180, numMissed: 70},
 		{name: "a deep dip", numLast: 180, numMissed: 180, want: "In the 18 minutes from*only 83.3 % of the 1,080 requests*whole run."},
 		{name: "a peak", numLast: 400, numMissed: 70, want: "The last 400 requests, which arrive in a peak,*82.5 %*--window 15m"},
+		{name: "slightly longer prompts", numLast: 180, numMissed: 70, extraInput: 300},
+		{name: "a peak of long prompts", numLast: 180, numMissed: 70, extraInput: 6000, want: "The last 180 requests*61.1 %*--window"},
 		{name: "a closed loop", numLast: 180, numMissed: 70, closedLoop: true, want: "The last 180 requests*may not be sustainable"},
 	} {
 		var requests []requestSpec
-		add := func(atMs, ttftMs float64) {
-			requests = append(requests, requestSpec{arrival: atMs, tokens: []float64{atMs + ttftMs}})
+		add := func(atMs, ttftMs float64, input int32) {
+			requests = append(requests, requestSpec{arrival: atMs, input: input, tokens: []float64{atMs + ttftMs}})
 		}
 		for i := range 7200 {
-			add(float64(1000*i), 10)
+			add(float64(1000*i), 10, 1000)
 		}
 		for i := range c.numLast {
-			add(float64(8*quarterMs+i*tailMs/c.numLast), map[bool]float64{false: 10, true: 1000}[i < c.numMissed])
+			add(float64(8*quarterMs+i*tailMs/c.numLast), map[bool]float64{false: 10, true: 1000}[i < c.numMissed], 1000+c.extraInput)
 		}
 
 		setup := Setup{SLA: slaWithBounds(100, 0, 0), ClosedLoop: c.closedLoop}
