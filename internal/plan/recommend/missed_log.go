@@ -1,8 +1,11 @@
 package recommend
 
 import (
+	"github.com/reprise-sim/reprise/internal/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/simulate/work"
+	"github.com/reprise-sim/reprise/internal/trace"
 )
 
 // missedLog returns how the log's own times miss the SLO, or nil if they meet it or the answer accounts for them. The log
@@ -15,13 +18,25 @@ func (s *Study) missedLog(answer *Answer) (*study.MissedLog, error) {
 		return nil, nil
 	}
 
-	logged, err := measurement.JudgeLog(log, scope.Base.Written().SLA)
+	logged, err := measurement.JudgeLog(partInQuestion(log, scope.Base.Written()), scope.Base.Written().SLA)
 	missed := study.MissedLogOf(logged, scope.Lab.Target.Attain)
 	if missed != nil {
 		mayTakeSlowdown := s.defaultMargin.isPredicted && scope.Base.Written().Latency.Path == ""
 		missed.NeedsToday = mayTakeSlowdown && logged.TPOT != nil && !describesToday(scope.Base)
 	}
 	return missed, err
+}
+
+// partInQuestion returns the part of a log that arrival.from_s selects, or else the whole log. The user may have skipped
+// a load test, whose misses say nothing of the servers.
+func partInQuestion(log trace.Trace, c *config.Config) trace.Trace {
+	if c.Arrival.FromS == nil {
+		return log
+	}
+
+	spec := work.Spec{Trace: log, Arrival: c.Arrival, Limits: c.Limits, Window: c.Metrics}
+	spec.Arrival.Scale = nil // only the logged requests have times
+	return spec.Selected()
 }
 
 // accountsForLog reports whether an answer names the speed in the log, or today's fleet reproduces its times and its miss.

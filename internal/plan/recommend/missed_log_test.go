@@ -1,6 +1,10 @@
 package recommend
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -35,5 +39,36 @@ func TestAnAnswerNamesALogThatMissesTheSLO(t *testing.T) {
 
 		expect.NoError(t, err)
 		expect.Equal(t, c.name, got, c.want)
+	}
+}
+
+func TestOnlyThePartOfALogAfterItsStartIsJudged(t *testing.T) {
+	var text strings.Builder
+	text.WriteString("timestamp,prompt_tokens,completion_tokens,ttft_ms,latency_ms\n")
+	for second := range 400 {
+		ttftMs := 100 + second%7
+		if second < 100 { // a load test
+			ttftMs = 30_000
+		}
+		fmt.Fprintf(&text, "%d,500,120,%d,%d\n", second, ttftMs, ttftMs+2900)
+	}
+	log := filepath.Join(t.TempDir(), "log.csv")
+	expect.NoError(t, os.WriteFile(log, []byte(text.String()), 0o600))
+
+	for _, c := range []struct {
+		settings []string
+		want     *study.MissedLog
+	}{
+		{settings: []string{"arrival.from_s=100"}},
+		{settings: []string{"arrival.from_s=300", "arrival.profile.duration_s=60"}},
+		{settings: []string{"arrival.from_s=80"}, want: &study.MissedLog{Attainment: new(300.0 / 320)}},
+		{settings: []string{"arrival.from_s=80", "arrival.scale=2"}, want: &study.MissedLog{Attainment: new(300.0 / 320)}},
+	} {
+		s := mustPrepareStudy(t, onL40S(log, statingMargin(0.05), c.settings...))
+
+		got, err := s.missedLog(&Answer{Recommendation: study.Recommendation{Best: &study.Fleet{}}})
+
+		expect.NoError(t, err)
+		expect.Equal(t, strings.Join(c.settings, " "), got, c.want)
 	}
 }
