@@ -77,6 +77,9 @@ func (f *logFormat) describeLoadTest(report *trace.Report) error {
 		f.tryStampsAsEnds()
 		return nil
 	}
+	if !hasWallClock && survey.keepsTimeOrder() && loadsMix(survey.runs, clocks) {
+		return nil
+	}
 
 	report.LoadTest = &trace.LoadTest{Parts: f.loadParts(clocks)}
 	if !hasWallClock {
@@ -163,6 +166,24 @@ func wallClockShowsTest(runs []loadRun, clocks []runClock) bool {
 		}
 	}
 	return numReaching >= numBelow
+}
+
+// loadsMix reports whether some run cannot be judged by itself, on a clock that never restarts. It exceeds its stated
+// load, or all its requests began among those of the run before it.
+func loadsMix(runs []loadRun, clocks []runClock) bool {
+	for i, run := range runs {
+		if clocks[i].contradiction(run.load) != "" {
+			return true
+		}
+	}
+
+	sorted := byFirstStart(clocks)
+	for i := 1; i < len(sorted); i++ {
+		if sorted[i].lastStartMs()+sorted[i].slackMs(0) < sorted[i-1].lastEndMs() {
+			return true
+		}
+	}
+	return false
 }
 
 // loadParts returns a part for each run of the survey. The file is divided when the first part is opened.

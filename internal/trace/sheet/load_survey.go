@@ -121,11 +121,9 @@ func (s *loadSurvey) clockOf(run *loadRun) (clock runClock) {
 			continue
 		}
 
-		// A client may also take a request's end a little after it has let the next one start.
 		latencyMs := endMs - startsMs[i]
-		slackMs := max(2*clock.stepMs, latencyMs/20)
 		shortened.Starts = append(shortened.Starts, startsMs[i])
-		shortened.Ends = append(shortened.Ends, max(startsMs[i], endMs-slackMs))
+		shortened.Ends = append(shortened.Ends, max(startsMs[i], endMs-clock.slackMs(latencyMs)))
 		clock.Ends = append(clock.Ends, endMs)
 		clock.busyMs += latencyMs
 	}
@@ -135,6 +133,36 @@ func (s *loadSurvey) clockOf(run *loadRun) (clock runClock) {
 	}
 	clock.surePeak = shortened.PeakConcurrency()
 	return clock
+}
+
+// slackMs returns by how much the times of a request may be off. They are rounded, and a client may take a request's end
+// a little after it has let the next one start.
+func (c *runClock) slackMs(latencyMs float64) float64 { return max(2*c.stepMs, latencyMs/20) }
+
+// keepsTimeOrder reports whether the rows are in the order of their starts or of their ends, which shows that the clock
+// never restarts. Bursts that each start at 0 may have such an order too, so the starts must outlast each request.
+func (s *loadSurvey) keepsTimeOrder() bool {
+	if len(s.startsMs) == 0 || slices.ContainsFunc(s.startsMs, math.IsNaN) {
+		return false
+	}
+
+	clock := runClock{stepMs: resolutionMs(s.startsMs)}
+	latestStartMs, latestEndMs, longestMs := math.Inf(-1), math.Inf(-1), 0.0
+	startsRise, endsRise := true, true
+	for i, startMs := range s.startsMs {
+		startsRise = startsRise && startMs+clock.slackMs(0) >= latestStartMs
+		latestStartMs = max(latestStartMs, startMs)
+
+		if endMs := s.endsMs[i]; !math.IsNaN(endMs) {
+			endsRise = endsRise && endMs+clock.slackMs(endMs-startMs) >= latestEndMs
+			latestEndMs = max(latestEndMs, endMs)
+			longestMs = max(longestMs, endMs-startMs)
+		}
+	}
+
+	hasEnds := longestMs > 0
+	outlastsRequests := latestStartMs-slices.Min(s.startsMs) > max(longestMs, clock.slackMs(0))
+	return outlastsRequests && (startsRise || (hasEnds && endsRise))
 }
 
 // resolutionMs returns the largest of 1 s, 100 ms and 10 ms of which all times are multiples, or else 1 ms. Times that
