@@ -52,6 +52,9 @@ var measureNames = [numMeasures][]string{
 	measureCancelled: columnKeys(`cancelled canceled was_cancelled aborted`),
 }
 
+// vagueLatencyNames are those of measureNames under which clients also write the duration of a whole test.
+var vagueLatencyNames = columnKeys(`wall_time total`)
+
 var measureNamespace = lazyregexp.New(`^(` + exporterPrefixes +
 	`|server|client|gateway|upstream|http|k8s|timings?)*$`)
 
@@ -186,6 +189,7 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	if !measures.isTimed() {
 		return f.keepOnlyOutcomes(measures)
 	}
+	f.dropVagueLatencies(measures)
 
 	f.findUnits(measures, rows)
 	measures.stampsAreEnds = f.options.fillsGaps() && f.timestampsAreEnds(measures, rows, endColumns)
@@ -195,6 +199,20 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 		!startTimePattern.MatchString(f.Keys[f.roleColumn(roleArrival)])
 	measures.stepMs = f.clockStepMs(rows)
 	return measures
+}
+
+// dropVagueLatencies leaves a request's latency to its end or its TPOT, rather than to a column whose name may also mean
+// the time of a whole test.
+func (f *fileLayout) dropVagueLatencies(measures *measureColumns) {
+	hasOtherLatency := measures.has(measureEnd) || (measures.has(measureTTFT) && measures.has(measureTPOT))
+	if !hasOtherLatency || f.isUserNamed(measureSettingKeys[measureLatency]) {
+		return
+	}
+
+	measures.columns[measureLatency] = slices.DeleteFunc(measures.columns[measureLatency], func(column int) bool {
+		measure, rank, _ := measureOf(f.Keys[column])
+		return rank >= 0 && slices.Contains(vagueLatencyNames, measureNames[measure][rank])
+	})
 }
 
 // sampleDateOrder returns the order in which the dates of the first rows can be read.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trace/internal/tracetest"
 	"github.com/reprise-sim/reprise/internal/trace/tasks"
 )
@@ -105,5 +106,18 @@ func TestARetriedRequestBelongsToTheLastServer(t *testing.T) {
 
 	if want := "80 2080 a:80, 80 2080 b:80, 80 2080 [::1]:80"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestAVagueTotalGivesWayToTheTimesOfItsRequest(t *testing.T) {
+	for _, c := range []struct{ columns, cells string }{
+		{"end_time,wall_time", "3.58,183.2"},
+		{"end_time,total_s", "3.58,183.2"},
+		{"tpot_ms,wall_time", "20,183.2"},
+		{"region,total_s", "eu,2.08"},
+	} {
+		text := "start_time,input_tokens,output_tokens,ttft_ms," + c.columns + "\n1.5,500,101,80," + c.cells + "\n"
+
+		expect.Equal(t, text, servedIn(t, text), "80 2080")
 	}
 }
