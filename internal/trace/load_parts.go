@@ -7,6 +7,8 @@ type LoadTest struct {
 	Parts []LoadPart // in the order of the file
 	// Conflict says why the rows cannot all run at their written times. It is nil if they can.
 	Conflict *usererr.Error `json:"-"`
+	// FirstUnixMs and LastUnixMs are the first and the last start. They are 0 unless the clock has dates or Unix times.
+	FirstUnixMs, LastUnixMs float64
 }
 
 // LoadPart is a run of consecutive rows that state the same load, or one list of rows inside a JSON object.

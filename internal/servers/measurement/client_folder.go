@@ -86,7 +86,8 @@ type clientFolder struct {
 }
 
 // sourcesOfClientFolder returns the loads of a folder in which each file is a test of its own: the files state their
-// loads, or have no start times, or have clocks without dates that overlap. For anything else it returns nil.
+// loads, or have no start times, or have clocks without dates that overlap. For anything else it returns nil, as it does
+// for files that ran at the same time.
 func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return nil, nil
@@ -97,7 +98,8 @@ func (r *Reader) sourcesOfClientFolder(dir string) (sources []*Source, err error
 	folder := r.openClientFiles(paths)
 	files := folder.files
 	isUntimed := func(f clientFile) bool { return lacksStarts(f.log) }
-	if !clocksOverlap(files) && !slices.ContainsFunc(files, isUntimed) && (r.OneLog || !stateLoads(files)) {
+	areTests := clocksOverlap(files) || (!r.OneLog && stateLoads(files))
+	if !slices.ContainsFunc(files, isUntimed) && (!areTests || ranTogether(files)) {
 		return nil, nil
 	}
 	if folder.err != nil {
@@ -229,6 +231,27 @@ func clocksOverlap(files []clientFile) bool {
 
 	for i := 1; i < len(reports); i++ {
 		if reports[i].FirstMs < reports[i-1].LastMs || reports[i].FirstMs == reports[i-1].FirstMs {
+			return true
+		}
+	}
+	return false
+}
+
+// ranTogether reports whether dates or Unix times show that two files were written at the same time, as by the workers of
+// one client. A copy of a file does not count.
+func ranTogether(files []clientFile) bool {
+	testByDigest := map[string]*trace.LoadTest{}
+	for _, file := range files {
+		if report := file.log.Report(); report.LoadTest != nil {
+			testByDigest[report.Files[0].Digest] = report.LoadTest
+		}
+	}
+	tests := slices.SortedFunc(maps.Values(testByDigest), func(a, b *trace.LoadTest) int {
+		return cmp.Compare(a.FirstUnixMs, b.FirstUnixMs)
+	})
+
+	for i := 1; i < len(tests); i++ {
+		if tests[i].FirstUnixMs < tests[i-1].LastUnixMs {
 			return true
 		}
 	}

@@ -270,6 +270,27 @@ func TestAFolderIsDividedOnlyIfItsFilesAreTests(t *testing.T) {
 			},
 			want: "log of 13",
 		}, {
+			name: "a client's workers with dates",
+			textByName: map[string]string{
+				"a.csv": timedHeader + repeatRows(6, "2026-03-09T08:00:#.25Z,1"+rowTail),
+				"b.csv": timedHeader + repeatRows(7, "2026-03-09T08:00:#.75Z,1"+rowTail),
+			},
+			want: "log of 13",
+		}, {
+			name: "a client's workers with Unix times",
+			textByName: map[string]string{
+				"a.csv": timedHeader + repeatRows(6, "17723664#.25,1"+rowTail),
+				"b.csv": timedHeader + repeatRows(7, "17723664#.75,1"+rowTail),
+			},
+			want: "log of 13",
+		}, {
+			name: "tests with dates, one after the other",
+			textByName: map[string]string{
+				"a.csv": timedHeader + repeatRows(6, "2026-03-09T08:00:#.25Z,1"+rowTail),
+				"b.csv": timedHeader + repeatRows(7, "2026-03-09T08:01:#.75Z,1"+rowTail),
+			},
+			want: "timed of 6 concurrency 1; timed of 7 concurrency 1",
+		}, {
 			name: "a client's other files",
 			textByName: map[string]string{
 				"args.json": `{"model":"m"}`, "c2.csv": untimedHeader + repeatRows(5, "2"+rowTail),

@@ -84,6 +84,9 @@ func (f *logFormat) describeLoadTest(report *trace.Report) error {
 	report.LoadTest = &trace.LoadTest{Parts: f.loadParts(clocks)}
 	if !hasWallClock {
 		f.noteConflict(report, clocks)
+	} else if sorted := byFirstStart(clocks); len(sorted) > 0 {
+		report.LoadTest.FirstUnixMs = sorted[0].firstStartMs()
+		report.LoadTest.LastUnixMs = sorted[len(sorted)-1].lastStartMs()
 	}
 	return nil
 }
