@@ -9,6 +9,10 @@ on:
 permissions:
   contents: read
 
+# Below the lanes' timeout-minutes, so that .ci/run stops a step that hangs and prints its log.
+env:
+  CI_TIMEOUT: 60m
+
 # go.mod names the oldest Go that works. The current release has the security patches.
 jobs:
   go:
