@@ -1,11 +1,9 @@
 #!/usr/bin/env bash
-# dynamo.sh FOLDER: prints the path of a Python that has ai-dynamo-runtime, which it installs in FOLDER.
+# dynamo.sh FOLDER: installs NVIDIA's replay in FOLDER, in place of any other release, and prints the path of its Python.
 # If that fails, it says so and prints nothing.
-# The release is that of test/conformance/reference/compare.sh, because both simulators must predict the same results.
-python=$1/bin/python
-if "$python" -c 'import dynamo._core' 2>/dev/null ||
-	{ python3 -m venv "$1" && "$python" -m pip install -qqq --disable-pip-version-check --retries 0 --timeout 30 ai-dynamo-runtime==1.6.1; } >&2; then
-	echo "$python"
+package=ai-dynamo-runtime==1.8.0
+if "$(dirname "$0")/../../internal/testkit/pip-install.sh" "$1" --only-binary :all: "$package" >&2; then
+	echo "$1/bin/python"
 else
-	echo "bench: skipped NVIDIA's replay: ai-dynamo-runtime cannot be installed" >&2
+	echo "bench: skipped NVIDIA's replay: $package cannot be installed" >&2
 fi

@@ -13,7 +13,13 @@ from dynamo._core import run_mocker_trace_replay
 
 ENGINES = {
     "vllm": {"backend": "vllm", "block_size": 64, "num_gpu_blocks": 16384, "max_num_seqs": 256, "max_num_batched_tokens": 8192},
-    "sglang": {"backend": "sglang", "block_size": 1, "num_gpu_blocks": 1048576, "max_num_seqs": 512},
+    "sglang": {
+        "backend": "sglang",
+        "block_size": 1,
+        "num_gpu_blocks": 1048576,
+        "max_num_seqs": 512,
+        "sglang": {"host_loop": True},  # overlap scheduling, which is the default of SGLang and of Reprise
+    },
 }
 
 
@@ -44,6 +50,7 @@ def main(args: argparse.Namespace) -> None:
         arrival_speedup_ratio=args.speedup,
         replay_concurrency=args.concurrency,
         trace_block_size=512,
+        deterministic=True,  # otherwise the KV router gives other results in each run
         report_jsonl_path=args.folder / "per_request.jsonl",
     )
     (args.folder / "summary.json").write_text(json.dumps(result.summary))

@@ -162,6 +162,7 @@ func (w *workload) checkSummary(dir string) error {
 		Completed  int64   `json:"completed_requests"`
 		DurationMs float64 `json:"duration_ms"`
 		TTFTMs     float64 `json:"mean_ttft_ms"`
+		TPOTMs     float64 `json:"mean_tpot_ms"`
 		Reuse      float64 `json:"prefix_cache_reused_ratio"`
 		Load       struct {
 			Users   int
@@ -174,7 +175,7 @@ func (w *workload) checkSummary(dir string) error {
 		err = json.Unmarshal(text, &summary)
 	}
 
-	switch got := (summaryMetrics{summary.DurationMs, summary.TTFTMs, summary.Reuse}); {
+	switch got := (summaryMetrics{summary.DurationMs, summary.TTFTMs, summary.TPOTMs, summary.Reuse}); {
 	case err != nil:
 		return err
 	case w.numUsers > 0:

@@ -21,40 +21,41 @@ func speculativeSetting(method, rates string) string {
 }
 
 // nvidiaWorkloads lists runs with speculation, data-parallel ranks and the KV router that NVIDIA's replay can run too.
-// The wanted metrics are its results on Mooncake's trace.
+// The wanted metrics are its results on Mooncake's trace. They leave out the TTFT of DP ranks, where the two
+// simulators start a prefill in different forward passes; README.md explains that.
 func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 	mtp, ranks := speculativeSetting("mtp", eagleRates), "engine.dp_size=8"
 	list := []workload{
 		{
 			name:       "chat-drafts",
-			settings:   poolSettings(referenceRules, 8, mtp),
+			settings:   poolSettings(8, mtp),
 			replayArgs: []string{"8", "{out}", "1", eagleRates},
-			want:       summaryMetrics{3538823.546516999, 322.21800659686625, 0.07623043422232176},
+			want:       summaryMetrics{3538776, 316.303, 3.47687, 0.0762322},
 		},
 		{
 			name:       "chat-ranks",
-			settings:   poolSettings(referenceRules, 1, ranks),
+			settings:   poolSettings(1, ranks),
 			replayArgs: []string{"1", "{out}", "8"},
-			want:       summaryMetrics{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
+			want:       summaryMetrics{3543589, 0, 21.7235, 0.0817489},
+			tolerance:  0.02, // the TPOT differs by 1.3 %
+		},
 		{
 			name:       "chat-ranks-drafts",
-			settings:   poolSettings(referenceRules, 1, ranks, mtp),
+			settings:   poolSettings(1, ranks, mtp),
 			replayArgs: []string{"1", "{out}", "8", eagleRates},
-			want:       summaryMetrics{3538841.2518939935, 393.1690374727668, 0.07623043422232176},
+			want:       summaryMetrics{3538786, 0, 11.016, 0.0762326},
 		},
 		{
 			name:       "chat-kv-router",
-			settings:   poolSettings(referenceRules, 8, kvRouter, noLog),
+			settings:   poolSettings(8, kvRouter, noLog),
 			replayArgs: []string{"8", "{out}", "--router=kv_router"},
-			want:       summaryMetrics{3541000, 277, 0.204},
-			tolerance:  0.05,
+			want:       summaryMetrics{3541038, 279.258, 8.27177, 0.20138},
 		},
 		{
 			name:       "chat-kv-router-200", // each instance has the same load as one of 8
-			settings:   poolSettings(referenceRules, 200, kvRouter, noLog, "arrival.speedup=25"),
+			settings:   poolSettings(200, kvRouter, noLog, "arrival.speedup=25"),
 			replayArgs: []string{"200", "{out}", "--router=kv_router", "--speedup=25"},
-			want:       summaryMetrics{155700, 182, 0.308},
-			tolerance:  0.05,
+			want:       summaryMetrics{155713, 183.438, 6.5496, 0.306477},
 		},
 	}
 
@@ -158,11 +159,11 @@ func sglangBatches() []workload {
 			name:  "batch-sglang-polynomial",
 			trace: unevenTrace,
 			settings: []string{
-				sglang, "engine.rules=" + referenceRules, "engine.block_size=1", "engine.num_gpu_blocks=1048576",
+				sglang, "engine.block_size=1", "engine.num_gpu_blocks=1048576",
 				"engine.max_num_seqs=512", "arrival.mode=concurrency", "arrival.concurrency=512",
 			},
 			replayArgs: []string{"1", "{out}", "--engine=sglang", "--concurrency=512"},
-			want:       summaryMetrics{636627.023112001, 124.96826140726812, 0},
+			want:       summaryMetrics{636043, 150.057, 42.1196, 0},
 		},
 	}
 }

@@ -71,7 +71,7 @@ func hourOfChat() (traceSource, summaryMetrics) {
 			_, err = io.Copy(w, text)
 		}
 		return err
-	}}, summaryMetrics{3542944.092686997, 321.1362799685393, 0.08174359758426987}
+	}}, summaryMetrics{3542950, 324.301, 8.09879, 0.0817436}
 }
 
 // generatedTrace returns a trace from `reprise trace generate`.

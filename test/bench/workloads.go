@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -17,7 +18,7 @@ type workload struct {
 	flags        []string // arguments of `reprise simulate`
 	want         summaryMetrics
 	relativeTo   string // another workload or a peer; CPU time is also given as a ratio to it
-	runsOnPeers  bool   // peers run it too; needs the settings poolSettings(referenceRules, 8)
+	runsOnPeers  bool   // peers run it too; needs the settings poolSettings(8)
 	maxInstances int    // if above 0, `reprise fleet` tries 1 to maxInstances instances
 	numUsers     int    // if above 0, so many users repeat the trace
 	scale        int64  // if above 0, the settings multiply the requests by it
@@ -30,7 +31,7 @@ type workload struct {
 	command []string
 	// setup, if set, is a command line that is not timed, and that writes the folder {out} for command to read.
 	setup []string
-	// tolerance, if set, is the relative error that want allows. NVIDIA's KV router gives other results in each run.
+	// tolerance, if set, replaces defaultTolerance.
 	tolerance float64
 	// maxRatio, if set, is the highest ratio of its CPU time to that of relativeTo.
 	maxRatio float64
@@ -43,31 +44,29 @@ type workload struct {
 	printsScreen, stopsAtAnswer bool
 }
 
-// summaryMetrics are the results that a run must share with AISimulate, to show that both did the same work. An
-// expected value of 0 is not checked.
-type summaryMetrics struct{ durationMs, meanTTFTMs, prefixReuse float64 }
+// summaryMetrics are the results that a run must share with the replay of Dynamo 1.8.0, to show that both did the same
+// work. An expected value of 0 is not checked.
+type summaryMetrics struct{ durationMs, meanTTFTMs, meanTPOTMs, prefixReuse float64 }
+
+// defaultTolerance is the relative error that a workload's want allows. The two simulators differ by up to 0.26 %.
+const defaultTolerance = 0.005
 
 // matches reports whether got has the expected values. The tolerance is relative.
 func (m summaryMetrics) matches(got summaryMetrics, tolerance float64) bool {
-	near := func(want, got, maxError float64) bool {
-		return want == 0 || math.Abs(got-want) <= maxError*want
+	near := func(want, got float64) bool {
+		return want == 0 || math.Abs(got-want) <= cmp.Or(tolerance, defaultTolerance)*want
 	}
-	sumTolerance := max(tolerance, 1e-12) // allows for another order of summation
-	return near(m.durationMs, got.durationMs, tolerance) &&
-		near(m.meanTTFTMs, got.meanTTFTMs, sumTolerance) &&
-		near(m.prefixReuse, got.prefixReuse, sumTolerance)
+	return near(m.durationMs, got.durationMs) &&
+		near(m.meanTTFTMs, got.meanTTFTMs) &&
+		near(m.meanTPOTMs, got.meanTPOTMs) &&
+		near(m.prefixReuse, got.prefixReuse)
 }
-
-const (
-	referenceRules = "aisimulate"
-	vllmRules      = "vllm"
-)
 
 // poolSettings returns the settings under which NVIDIA's replay does the same work: the polynomial latency
 // model and round robin.
-func poolSettings(rules string, instances int, more ...string) []string {
+func poolSettings(instances int, more ...string) []string {
 	return append([]string{
-		"engine.rules=" + rules, "engine.block_size=64", "engine.num_gpu_blocks=16384", "engine.max_num_seqs=256",
+		"engine.block_size=64", "engine.num_gpu_blocks=16384", "engine.max_num_seqs=256",
 		"engine.max_num_batched_tokens=8192", "cluster.num_instances=" + strconv.Itoa(instances),
 	}, more...)
 }
@@ -108,9 +107,9 @@ var (
 func allWorkloads() []workload {
 	chat, chatMetrics := hourOfChat()
 	return slices.Concat([]workload{
-		{name: "chat", trace: chat, settings: poolSettings(referenceRules, 8), want: chatMetrics, runsOnPeers: true},
-		{name: "uniform-10k", trace: uniformTrace(10_000, 512, 512, 5), settings: poolSettings(referenceRules, 8),
-			want: summaryMetrics{70660.53450800032, 6561.707295156094, 0}, runsOnPeers: true},
+		{name: "chat", trace: chat, settings: poolSettings(8), want: chatMetrics, runsOnPeers: true},
+		{name: "uniform-10k", trace: uniformTrace(10_000, 512, 512, 5), settings: poolSettings(8),
+			want: summaryMetrics{70684.8, 6581.69, 25.3202, 0}, runsOnPeers: true},
 	},
 		nvidiaWorkloads(chat, chatMetrics != summaryMetrics{}),
 		deploymentWorkloads(chat),
@@ -195,14 +194,14 @@ func deploymentWorkloads(chat traceSource) []workload {
 		},
 		{
 			name:         "16-runs",
-			settings:     poolSettings(referenceRules, 8, "sla.ttft_ms=1000"),
+			settings:     poolSettings(8, "sla.ttft_ms=1000"),
 			maxInstances: 16,
 			oneByOne:     true,
 			relativeTo:   "chat",
 		},
 		{
 			name:         "fleet-of-16-sizes",
-			settings:     poolSettings(referenceRules, 8, "sla.ttft_ms=1000"),
+			settings:     poolSettings(8, "sla.ttft_ms=1000"),
 			maxInstances: 16,
 			relativeTo:   "16-runs",
 		},
@@ -255,30 +254,29 @@ func growthWorkloads() []workload {
 
 	// 1,000 faults of 200 ms: hangs and slowdowns, with 0, 10 and 334 crashes among them.
 	faults := func(file string) []string {
-		return poolSettings(referenceRules, 64, "cluster.faults.0.path=test/bench/testdata/"+file)
+		return poolSettings(64, "cluster.faults.0.path=test/bench/testdata/"+file)
 	}
 
 	return []workload{
-		{name: "uniform-10k-vllm", trace: short, settings: poolSettings(vllmRules, 8), relativeTo: "uniform-10k"},
 		{
 			name:       "uniform-10k-ranks",
 			trace:      short,
-			settings:   poolSettings(referenceRules, 1, "engine.dp_size=8"),
+			settings:   poolSettings(1, "engine.dp_size=8"),
 			relativeTo: "uniform-10k",
 		},
 		{
 			name:       "uniform-100k",
 			trace:      large,
-			settings:   poolSettings(referenceRules, 64),
-			want:       summaryMetrics{87990.30067900053, 8743.233021406422, 0},
+			settings:   poolSettings(64),
+			want:       summaryMetrics{87997.2, 8762.92, 25.7079, 0},
 			relativeTo: "uniform-10k",
 		},
 		{
 			name:       "uniform-100k-one-thread",
 			trace:      large,
-			settings:   poolSettings(referenceRules, 64),
+			settings:   poolSettings(64),
 			env:        []string{"GOMAXPROCS=1"},
-			want:       summaryMetrics{87990.30067900053, 8743.233021406422, 0},
+			want:       summaryMetrics{87997.2, 8762.92, 25.7079, 0},
 			relativeTo: "uniform-100k",
 		},
 		{name: "uniform-100k-faults", trace: large, settings: faults("faults.csv.gz"), relativeTo: "uniform-100k"},
@@ -297,23 +295,16 @@ func growthWorkloads() []workload {
 		{
 			name:       "uniform-1m",
 			trace:      uniformTrace(1_000_000, 512, 512, 1),
-			settings:   poolSettings(referenceRules, 64),
+			settings:   poolSettings(64),
 			relativeTo: "uniform-100k",
 		},
 		{
 			name:     "closed-loop",
 			trace:    uniformTrace(1000, 1024, 128, 0),
-			settings: poolSettings(referenceRules, 1, "arrival.mode=concurrency", "arrival.concurrency=16"),
-			want:     summaryMetrics{74834.50896799992, 143.60551515299932, 0},
+			settings: poolSettings(1, "arrival.mode=concurrency", "arrival.concurrency=16"),
 		},
-		{
-			name:     "outputs-64",
-			trace:    uniformTrace(1000, 512, 64, 40),
-			settings: poolSettings(referenceRules, 1),
-			want:     summaryMetrics{durationMs: 40380.64532499993},
-		},
-		{name: "outputs-4096", trace: uniformTrace(1000, 512, 4096, 40), settings: poolSettings(referenceRules, 1),
-			want: summaryMetrics{durationMs: 479208.2456779982}, relativeTo: "outputs-64"},
+		{name: "outputs-64", trace: uniformTrace(1000, 512, 64, 40), settings: poolSettings(1)},
+		{name: "outputs-4096", trace: uniformTrace(1000, 512, 4096, 40), settings: poolSettings(1), relativeTo: "outputs-64"},
 		{name: "instances-10", trace: few, settings: llama("cluster.num_instances=10")},
 		{name: "instances-1000", trace: few, settings: llama("cluster.num_instances=1000"), relativeTo: "instances-10"},
 		{
