@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-const nodeSDK = "openai@6.49.0"
+const nodeSDK = "openai@7.83.0"
 
 // observingAgents print what they see of three turns. Their argument names the client.
 var observingAgents = map[string]func(t *testing.T, client string) sdkAgent{

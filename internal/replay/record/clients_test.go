@@ -26,7 +26,7 @@ type codingAgent struct {
 }
 
 var claudeCode = codingAgent{
-	pinned: "@anthropic-ai/claude-code@2.1.358", program: "@anthropic-ai/claude-code-*/claude", logs: ".claude/projects",
+	pinned: "@anthropic-ai/claude-code@2.1.361", program: "@anthropic-ai/claude-code-*/claude", logs: ".claude/projects",
 	setUp: func(_, url string) (args, env []string, err error) {
 		args = []string{"--allowedTools", "Read,Agent,Bash(sleep:*)", "--permission-mode", "default", "--model", "scripted", "--print"}
 		env = []string{
@@ -47,7 +47,7 @@ model_providers.scripted = { name = "scripted", base_url = "%s/v1", env_key = "D
 `
 
 var codex = codingAgent{
-	pinned: "@openai/codex@0.177.3", program: "@openai/codex-*/vendor/*/bin/codex", logs: "sessions",
+	pinned: "@openai/codex@0.183.0", program: "@openai/codex-*/vendor/*/bin/codex", logs: "sessions",
 	setUp: func(home, url string) (args, env []string, err error) {
 		err = os.WriteFile(filepath.Join(home, "config.toml"), fmt.Appendf(nil, codexConfig, url), 0o600)
 		return []string{"exec", "--skip-git-repo-check"}, []string{"CODEX_HOME=" + home, "DUMMY_KEY=dummy-key"}, err

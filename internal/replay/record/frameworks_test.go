@@ -26,8 +26,8 @@ import (
 )
 
 var frameworkPackages = []string{
-	"langgraph==1.3.7", "langchain-openai==1.8.11", "pydantic-ai-slim[openai]==2.85.0", "smolagents==1.26.2",
-	"anthropic==2.25.0", "openai==3.80.0", "openai-agents==0.30.0",
+	"langgraph==1.3.7", "langchain-openai==1.8.11", "pydantic-ai-slim[openai]==2.86.0", "smolagents==1.26.2",
+	"anthropic==2.25.0", "openai==3.80.0", "openai-agents==0.32.0",
 }
 
 func codeBlockAnswer(text string) string {

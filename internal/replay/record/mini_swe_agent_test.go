@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/trace"
 )
 
-var miniPackages = []string{"mini-swe-agent==2.4.6", "litellm==1.116.0"}
+var miniPackages = []string{"mini-swe-agent==3.1.0", "litellm==1.117.1"}
 
 // miniVariables skip the agent's first-time setup, and keep LiteLLM from downloading its tables.
 const miniVariables = "PATH=/usr/bin:/bin MSWEA_CONFIGURED=true MSWEA_COST_TRACKING=ignore_errors " +
@@ -60,7 +60,7 @@ func TestMiniSWEAgentIsRecordedAsItsTrajectorySays(t *testing.T) {
 	mini := filepath.Join(externaldata.Virtualenv(t, "mini-swe-agent", miniPackages...), "bin", "mini")
 
 	for provider, modelArgs := range map[string][]string{
-		"OpenAI":   {"-m", "openai/scripted"},
+		"OpenAI":   {"-m", "openai/scripted", "-c", "mini.yaml", "-c", "model.context_window=128000"}, // LiteLLM does not know this model
 		"DeepSeek": {"-m", "deepseek/deepseek-chat", "-c", "mini.yaml", "-c", "model.model_kwargs.api_base={url}/v1"},
 	} {
 		t.Run(provider, func(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 
 var (
 	pythonSDKs = []string{"langchain-openai==1.8.11", "openai==3.80.0"}
-	vercelSDKs = []string{"ai@6.0.347", "@ai-sdk/openai@3.0.141", "@ai-sdk/anthropic@3.0.146"}
+	vercelSDKs = []string{"ai@7.1.30", "@ai-sdk/openai@4.0.149", "@ai-sdk/anthropic@4.0.135"}
 )
 
 // sdkCase is an agent of testdata/sdks.py or sdks.mjs. In its fields, ~ stands for the test's server.

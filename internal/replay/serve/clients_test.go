@@ -28,7 +28,7 @@ import (
 // clientsDir is the folder that keeps the load tools between runs; "" skips their tests.
 var clientsDir = os.Getenv("REPRISE_CLIENTS")
 
-var agentClients = []string{"anthropic==2.25.0", "openai==3.80.0", "openai-agents==0.30.0"}
+var agentClients = []string{"anthropic==2.25.0", "openai==3.80.0", "openai-agents==0.32.0"}
 
 // installVirtualenv returns the virtualenv of a load tool, installing it on first use.
 func installVirtualenv(t *testing.T, name string, packages ...string) string {
