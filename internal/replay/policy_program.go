@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/setting"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/metrics/rundir"
@@ -115,7 +116,7 @@ func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (la
 	var page gjson.Result
 	for _, path := range c.Dialect.Pages {
 		if text, status, err := r.client.Get(patience.Allow(ctx), c.URL+path, r.header); err == nil && status == http.StatusOK {
-			page = gjson.ParseBytes(text)
+			page = laxjson.Parse(text)
 			break
 		}
 	}

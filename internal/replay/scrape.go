@@ -18,9 +18,9 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
-	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/files/jsondepth"
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/metrics/rundir"
@@ -99,7 +99,7 @@ func (r *Replay) scrapeSettings(ctx context.Context, s *scraper, url string, d *
 		if err != nil || status != http.StatusOK || !jsondepth.OK(text) {
 			continue
 		}
-		if labels := dialect.SettingsLabels(gjson.ParseBytes(text)); labels != "" {
+		if labels := dialect.SettingsLabels(laxjson.Parse(text)); labels != "" {
 			s.mu.Lock()
 			s.file.Write([]string{csvNumber(r.clock.nowMs()), url, dialect.SettingsRow, labels, "1"})
 			s.mu.Unlock()

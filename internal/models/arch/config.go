@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
-	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/setting"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
@@ -190,12 +190,9 @@ func (c *hfConfig) isList(field string) bool {
 
 func isNull(raw json.RawMessage) bool { return string(raw) == "null" }
 
-// notFinite matches Infinity and NaN, which Python writes although JSON forbids them.
-var notFinite = lazyregexp.New(`([:,\[]\s*)(?:-?Infinity|NaN)\b`)
-
 // decodeJSON decodes one JSON value and rejects trailing data.
 func decodeJSON(text []byte, v any) error {
-	text = notFinite.ReplaceAll(textfile.RepairJSON(text), []byte("${1}null"))
+	text = laxjson.WithNulls(textfile.RepairJSON(text))
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
 		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {

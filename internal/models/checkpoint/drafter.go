@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/arch"
@@ -105,8 +106,8 @@ func ReadDrafter(m *arch.Model, config, index []byte) {
 // decoderField returns the first of some fields that a config.json has, at its top or in its text_config.
 func decoderField(config []byte, names ...string) gjson.Result {
 	for _, name := range names {
-		for _, field := range gjson.GetManyBytes(config, "text_config."+name, name) {
-			if field.Type == gjson.Number {
+		for _, path := range []string{"text_config." + name, name} {
+			if field := laxjson.Get(config, path); field.Type == gjson.Number {
 				return field
 			}
 		}

@@ -8,9 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/reprise-sim/reprise/internal/base/files/input"
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/models/hub"
@@ -28,7 +27,7 @@ func Measure(m *arch.Model, config []byte, files *hub.Files) {
 	index, err := files.Read(hub.IndexFile)
 	ReadDrafter(m, config, index)
 
-	indexBytes := gjson.GetBytes(index, "metadata.total_size").Int()
+	indexBytes := laxjson.Get(index, "metadata.total_size").Int()
 	switch diskBytes := weightBytes(files.Dir); {
 	case isPossibleSize(m, indexBytes) && !isUnquantizedSize(m, indexBytes):
 		m.CheckpointBytes = indexBytes
@@ -43,7 +42,7 @@ func Measure(m *arch.Model, config []byte, files *hub.Files) {
 }
 
 func isFloat32(config []byte) bool {
-	return cmp.Or(gjson.GetBytes(config, "dtype").Str, gjson.GetBytes(config, "torch_dtype").Str) == "float32"
+	return cmp.Or(laxjson.Get(config, "dtype").Str, laxjson.Get(config, "torch_dtype").Str) == "float32"
 }
 
 func isPossibleSize(m *arch.Model, size int64) bool {

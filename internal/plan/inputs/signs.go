@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -60,7 +61,7 @@ func (f file) field(path string) gjson.Result {
 	if !bytes.HasPrefix(bytes.TrimSpace(f.head), []byte("{")) {
 		return gjson.Result{}
 	}
-	return gjson.GetBytes(f.head, path)
+	return laxjson.Get(f.head, path)
 }
 
 // isObjectWith reports whether the file is one JSON object with any of some fields.

@@ -5,8 +5,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/wire"
 )
 
@@ -20,7 +19,7 @@ type eventEditor func(text []byte) (edited []byte, isVisible bool)
 func (c *call) newEventEditor() eventEditor {
 	usageFilter := wire.UsageFilter{IsVLLM: c.recorder.serverSurvey.foundVLLM.Load()}
 	if c.addedUsage != nil {
-		usageFilter.NumChoices = int(gjson.GetBytes(c.forwardedBody, "n").Int())
+		usageFilter.NumChoices = int(laxjson.Get(c.forwardedBody, "n").Int())
 	}
 
 	return func(text []byte) (edited []byte, isVisible bool) {

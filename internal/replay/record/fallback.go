@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
@@ -84,7 +85,7 @@ func (a *addedFields) namedIn(text []byte) bool {
 
 // isErrorObject reports whether a body or an event is an error.
 func isErrorObject(text []byte) bool {
-	return gjson.GetBytes(text, "error").Type != gjson.Null || gjson.GetBytes(text, "object").Str == "error"
+	return laxjson.Get(text, "error").Type != gjson.Null || laxjson.Get(text, "object").Str == "error"
 }
 
 // resend sends a rejected request again, with the next set of fields that was not rejected, or with none. The

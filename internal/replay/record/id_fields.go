@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/wire"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
@@ -72,7 +71,7 @@ func (c *call) addIDFields(req *http.Request, body []byte) []byte {
 		return body
 	}
 
-	kind := requestKind{c.api, gjson.GetBytes(body, "stream").Bool()}
+	kind := requestKind{c.api, laxjson.Get(body, "stream").Bool()}
 	caps := r.capabilities.get(req.Context(), maxCallWait)
 	if caps.idFieldsByKind[kind] == nil && !caps.isLoading && r.opts.Ask == AskAuto {
 		return body
@@ -131,7 +130,7 @@ func withFields(body []byte, fields []string) (newBody []byte, added []string) {
 
 // bodyHasField searches for the field's name first, which usually avoids parsing a long request.
 func bodyHasField(body []byte, field string) bool {
-	return bytes.Contains(body, []byte(`"`+field+`"`)) && gjson.GetBytes(body, field).Exists()
+	return bytes.Contains(body, []byte(`"`+field+`"`)) && laxjson.Get(body, field).Exists()
 }
 
 // causesIDEvent reports whether the added fields make SGLang end a stream with an extra event that holds
@@ -143,7 +142,7 @@ func (a *addedFields) causesIDEvent() bool {
 
 	wasAdded := func(field string) bool { return slices.Contains(a.names, field) }
 	clientAsked := func(field string) bool {
-		return bodyHasField(a.originalBody, field) && gjson.GetBytes(a.originalBody, field).Bool()
+		return bodyHasField(a.originalBody, field) && laxjson.Get(a.originalBody, field).Bool()
 	}
 	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) &&
 		!slices.ContainsFunc(dialect.ExtensionFields, clientAsked)

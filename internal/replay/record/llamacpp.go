@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/journal"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/wire"
 )
@@ -95,7 +96,7 @@ func (l llamaLookup) endOfText() string {
 		return cached.(string)
 	}
 
-	eos := gjson.GetBytes(l.tokenizers.send(l.lookup, http.MethodGet, "/props", nil), "eos_token").Str
+	eos := laxjson.Get(l.tokenizers.send(l.lookup, http.MethodGet, "/props", nil), "eos_token").Str
 	if eos != "" {
 		l.tokenizers.eosByModel.Store(l.lookup.Model, eos)
 	}
@@ -145,11 +146,11 @@ func (l llamaLookup) tokenize(text string, addSpecial bool) []uint32 {
 
 // render returns the text of a chat request, or "".
 func (l llamaLookup) render(request []byte) string {
-	return gjson.GetBytes(l.tokenizers.post(l.lookup, templatePath, request), "prompt").Str
+	return laxjson.Get(l.tokenizers.post(l.lookup, templatePath, request), "prompt").Str
 }
 
 func (l llamaLookup) postJSON(path string, request map[string]any) gjson.Result {
 	request["model"] = l.lookup.Model
 	body, _ := json.Marshal(request) // its members are valid
-	return gjson.ParseBytes(l.tokenizers.post(l.lookup, path, body))
+	return laxjson.Parse(l.tokenizers.post(l.lookup, path, body))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/journal"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/wire"
 )
@@ -100,7 +101,7 @@ func (l *idLookup) setStops(named string) {
 		return
 	}
 
-	for _, stop := range gjson.GetBytes(l.Body, "[stop,stop_sequences]|@flatten").Array() {
+	for _, stop := range laxjson.Get([]byte(l.Body), "[stop,stop_sequences]|@flatten").Array() {
 		if stop.Str != "" {
 			l.Stops = append(l.Stops, strings.Clone(stop.Str))
 		}

@@ -11,8 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/sse"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/cassette"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/journal"
@@ -197,7 +196,7 @@ func (c *call) withoutLongIDLists(data []byte) []byte {
 		if len(data) < minListBytes || c.addedFields == nil {
 			break
 		}
-		if v := gjson.GetBytes(data, path); len(v.Raw) >= minListBytes && v.Index > 0 {
+		if v := laxjson.Get(data, path); len(v.Raw) >= minListBytes && v.Index > 0 {
 			data = slices.Concat(data[:v.Index], []byte("null"), data[v.Index+len(v.Raw):])
 		}
 	}

@@ -4,8 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/wire"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
@@ -100,7 +99,7 @@ func (c *call) askForUsage(req *http.Request) (added *addedFields, newBody []byt
 	}
 
 	// A gateway may have another provider behind each model.
-	fields := fieldSet{requestKind: kind, joinedNames: wire.StreamOptions, model: gjson.GetBytes(newBody, "model").Str}
+	fields := fieldSet{requestKind: kind, joinedNames: wire.StreamOptions, model: laxjson.Get(newBody, "model").Str}
 	accepted, tried := r.acceptedByFieldSet.Load(fields)
 	if tried && !accepted.(bool) {
 		return nil, nil

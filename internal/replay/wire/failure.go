@@ -15,9 +15,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/reprise-sim/reprise/internal/base/files/jsondepth"
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/keepalive"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/metrics"
@@ -74,7 +73,7 @@ func requestedWait(header http.Header, body []byte) time.Duration {
 	}
 
 	for _, path := range []string{"error.details.#.retryDelay", "0.error.details.#.retryDelay"} {
-		if wait, err := time.ParseDuration(gjson.GetBytes(body, path+"|0").Str); err == nil {
+		if wait, err := time.ParseDuration(laxjson.Get(body, path+"|0").Str); err == nil {
 			return max(0, wait)
 		}
 	}
@@ -83,7 +82,7 @@ func requestedWait(header http.Header, body []byte) time.Duration {
 
 // errorMessageIn returns the message in an error body, or the whole body if its format is unknown.
 func errorMessageIn(text []byte) string {
-	if inList := gjson.GetBytes(text, "0.error.message").Str; inList != "" { // Gemini
+	if inList := laxjson.Get(text, "0.error.message").Str; inList != "" { // Gemini
 		return inList
 	}
 

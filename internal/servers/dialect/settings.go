@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 )
 
@@ -67,10 +68,10 @@ func Setting(name string, v gjson.Result) string {
 // not in allowedMembers, and URLs that may hold secrets.
 func sanitizeSetting(v gjson.Result, depthLeft int) string {
 	if strings.HasPrefix(strings.TrimSpace(v.Str), "{") { // SGLang reports some objects as text
-		v = gjson.Parse(v.Str)
+		v = laxjson.Parse(v.Str)
 	}
 
-	isMalformed := v.Type != gjson.JSON && !gjson.Valid(v.Raw)
+	isMalformed := v.Type != gjson.JSON && !gjson.Valid(laxjson.Original(v.Raw))
 	if v.Type == gjson.Null || secretURL.MatchString(v.Str) || depthLeft == 0 || isMalformed {
 		return ""
 	}

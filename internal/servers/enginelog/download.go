@@ -11,9 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/reprise-sim/reprise/internal/base/files/input"
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/table"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
@@ -175,7 +174,7 @@ func eachRow(text io.Reader, separator byte, read func(logRecord) error) error {
 				r.set(names[i], cell)
 			}
 			if names[i] == "labels" { // Grafana's inspector has them as JSON
-				r.addObject("labels.", gjson.Parse(cell))
+				r.addObject("labels.", laxjson.Parse(cell))
 			}
 		}
 		if err := read(r); err != nil {

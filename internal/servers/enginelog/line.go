@@ -8,8 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 )
 
@@ -95,7 +94,7 @@ func unwrapRecord(stored string) storedText {
 		return storedText{lines: stored}
 	}
 
-	r := logRecord{}.addObject("", gjson.Parse(stored[braceOffset:]))
+	r := logRecord{}.addObject("", laxjson.Parse(stored[braceOffset:]))
 	prefix, lines := r.text()
 	if lines == "" {
 		return storedText{lines: stored}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 )
@@ -153,6 +154,7 @@ func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 // that each request sent. Without a summary, it returns only what the requests say.
 func aiperfSummary(requestsPath string) benchmarkResult {
 	records, _ := textfile.ReadFile(requestsPath) // it has just been read as a trace
+	records = laxjson.Standard(records)
 	r := benchmarkResult{drafts: draftsOfAIPerfRecords(records)}
 	text, _ := textfile.ReadFile(strings.TrimSuffix(requestsPath, ".jsonl") + aiperfSummarySuffix) // it may be missing
 	if results := readResults(text); results != nil {

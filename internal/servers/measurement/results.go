@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/metrics"
@@ -75,14 +76,14 @@ func readJSON(text []byte) (results []benchmarkResult) {
 		return nil
 	}
 
-	gjson.ForEachLine(string(text), func(line gjson.Result) bool {
+	gjson.ForEachLine(string(laxjson.Standard(text)), func(line gjson.Result) bool {
 		numBefore := len(results)
 		for _, v := range line.Array() { // a single object counts as a list of one
 			switch {
 			case v.Get("benchmarks").IsArray():
 				for _, b := range v.Get("benchmarks").Array() {
 					results = append(results, parseGuideLLM(b, v))
-					results[len(results)-1].rawJSON = `{"benchmarks":[` + b.Raw + `]}`
+					results[len(results)-1].rawJSON = `{"benchmarks":[` + laxjson.Original(b.Raw) + `]}`
 				}
 			case v.Get("request_latency.avg").Exists() || v.Get("aiperf_version").Exists():
 				results = append(results, parseAIPerf(v))
@@ -95,7 +96,7 @@ func readJSON(text []byte) (results []benchmarkResult) {
 			case (v.Get("total_input_tokens").Exists() && v.Get("completed").Exists()) ||
 				v.Get("input_lens").IsArray():
 				results = append(results, parseServingBenchmark(v))
-				results[len(results)-1].rawJSON = v.Raw
+				results[len(results)-1].rawJSON = laxjson.Original(v.Raw)
 			}
 		}
 
@@ -115,7 +116,7 @@ func readJSON(text []byte) (results []benchmarkResult) {
 func positiveNumber(v gjson.Result, paths ...string) float64 {
 	for _, path := range paths {
 		field := v.Get(path)
-		n, err := strconv.ParseFloat(cmp.Or(field.Str, field.Raw), 64)
+		n, err := strconv.ParseFloat(cmp.Or(field.Str, laxjson.Original(field.Raw)), 64)
 		if err == nil && n > 0 {
 			return n
 		}
@@ -306,9 +307,9 @@ func receivedNoText(v gjson.Result) bool {
 	case isZero(reported):
 		return true
 	case hasZeroTTFT(v) && positiveNumber(v, "median_tpot_ms", "mean_tpot_ms") > 0:
-		return received.Float() < minFractionWithoutTTFT*reported.Float()
+		return laxjson.Float(received) < minFractionWithoutTTFT*laxjson.Float(reported)
 	}
-	return received.Exists() && received.Float() < minFraction*reported.Float()
+	return received.Exists() && laxjson.Float(received) < minFraction*laxjson.Float(reported)
 }
 
 func hasZeroTTFT(v gjson.Result) bool {
@@ -365,7 +366,7 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 	for i := range inputs {
 		req := request{
 			inputTokens: int32(positiveInt(inputs[i], "@this")), outputTokens: int32(positiveInt(outputs[i], "@this")),
-			ttftMs: 1000 * ttfts[i].Num, e2eMs: 1000 * latencies[i].Num,
+			ttftMs: listedMs(ttfts[i]), e2eMs: listedMs(latencies[i]),
 		}
 		req.cachedTokens = int32(positiveInt(cached[i], "@this"))
 
@@ -381,7 +382,7 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 		if gaps[i].IsArray() {
 			req.e2eMs = req.ttftMs
 			for _, gap := range gaps[i].ForEach {
-				req.e2eMs += float64(1000 * gap.Num)
+				req.e2eMs += float64(1000 * laxjson.Float(gap))
 			}
 		}
 		r.requests = append(r.requests, req)
@@ -393,6 +394,14 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 	if numEmpty > 0 { // the stated throughput has the tokens that the empty requests asked for
 		r.outputRate *= float64(r.numCompleted) / float64(r.numCompleted+numEmpty)
 	}
+}
+
+// listedMs converts a request's time from seconds. It returns 0 for a time that is missing or infinite.
+func listedMs(seconds gjson.Result) float64 {
+	if math.IsInf(seconds.Num, 1) {
+		return 0
+	}
+	return 1000 * seconds.Num
 }
 
 // parseGuideLLM reads a benchmark of guidellm 0.8 (GenerativeMetrics, and the classes of its scheduling

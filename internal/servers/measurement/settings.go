@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 )
@@ -26,7 +27,7 @@ func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 	}
 
 	text = textfile.RepairJSON(text)
-	settings := gjson.ParseBytes(text)
+	settings := laxjson.Parse(text)
 	isComplete := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
 	if err != nil || !isComplete { // The parser's message would quote the file, which may hold an API key.
 		return settings, usererr.New("the %s beside it cannot be read as a JSON object", name).

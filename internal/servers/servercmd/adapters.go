@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -120,7 +121,7 @@ func (c *Command) listedAdapters() (adapters []listedAdapter) {
 
 		var adapter listedAdapter
 		if item[0] == '{' || item[0] == '[' {
-			fields := gjson.Parse(script.QuoteUnknown(item))
+			fields := laxjson.Parse(script.QuoteUnknown(item))
 			adapter.name = cmp.Or(fields.Get("name").Str, fields.Get("lora_name").Str)
 			adapter.path = cmp.Or(fields.Get("path").Str, fields.Get("lora_path").Str)
 			adapter.isPinned = fields.Get("pinned").Bool()

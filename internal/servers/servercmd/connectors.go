@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/text/quantity"
 )
 
@@ -73,7 +74,7 @@ func (k kvConnector) flatten() (connectors []kvConnector) {
 		return nil
 	}
 	if k.name == multiConnector {
-		for _, item := range gjson.Parse(k.extraConfig["connectors"]).Array() {
+		for _, item := range laxjson.Parse(k.extraConfig["connectors"]).Array() {
 			inner := kvConnector{
 				item.Get("kv_connector").String(),
 				item.Get("kv_role").String(),
@@ -278,7 +279,7 @@ func (o *offloadTranslator) addStore() bool {
 // translateSecondaryTiers translates the JSON list secondary_tiers. Peer tiers and a second store are unmodelled.
 func (o *offloadTranslator) translateSecondaryTiers(list string) (modelled bool) {
 	modelled = list == "" || gjson.Parse(list).IsArray()
-	for _, tier := range gjson.Parse(list).Array() {
+	for _, tier := range laxjson.Parse(list).Array() {
 		kind := tier.Get("type").String()
 		if (kind != "fs" && kind != "obj") || !o.addStore() {
 			modelled = false

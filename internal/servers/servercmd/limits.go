@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
@@ -106,13 +107,13 @@ const (
 func (c *Command) mediaLimit(kind string) (limit *int32, ok bool) {
 	flagValue := cmp.Or(c.flagValues[mediaLimitsFlag], c.flagValues[sglangMediaLimitsFlag], "{}")
 	field := mediaLimitsFlag + "." + kind
-	count := cmp.Or(c.flagValues[field+".count"], c.flagValues[field], gjson.Get(flagValue, kind).String())
+	count := cmp.Or(c.flagValues[field+".count"], c.flagValues[field], laxjson.Get(flagValue, kind).String())
 	for item := range strings.SplitSeq(flagValue, ",") {
 		if n, found := strings.CutPrefix(strings.TrimSpace(item), kind+"="); found {
 			count = n
 		}
 	}
-	if options := gjson.Parse(count); options.IsObject() {
+	if options := laxjson.Parse(count); options.IsObject() {
 		count = options.Get("count").String()
 	}
 

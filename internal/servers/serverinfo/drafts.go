@@ -8,8 +8,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
-	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/simulate/monitoring/servermetric"
@@ -55,7 +55,7 @@ func Identity(address string, get func(page string) []byte) string {
 
 func processFingerprint(address string, get func(page string) []byte) string {
 	// llama.cpp picks a random marker when it starts (get_media_marker), and older versions have a fixed one.
-	if marker := gjson.GetBytes(get("/props"), "media_marker").Str; marker != "" && marker != "<__media__>" {
+	if marker := laxjson.Get(get("/props"), "media_marker").Str; marker != "" && marker != "<__media__>" {
 		return marker
 	}
 
@@ -64,7 +64,7 @@ func processFingerprint(address string, get func(page string) []byte) string {
 	}
 
 	// SGLang picks a random seed unless it is given one.
-	if info := gjson.ParseBytes(get("/server_info")); info.Get("random_seed").Exists() {
+	if info := laxjson.Parse(get("/server_info")); info.Get("random_seed").Exists() {
 		return info.Get("[random_seed,speculative_algorithm,speculative_draft_model_path,speculative_num_draft_tokens]").Raw
 	}
 	return address

@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
-	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
@@ -85,7 +85,7 @@ func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, statusError(status, p.reasonOf(body, r), isPagePath(r.URL)).Wrap(&httpStatus{
 		code:        status,
 		retryAfter:  response.Header.Get("Retry-After"),
-		isTimeLimit: gjson.GetBytes(body, "errorType").Str == string(v1.ErrTimeout),
+		isTimeLimit: laxjson.Get(body, "errorType").Str == string(v1.ErrTimeout),
 	})
 }
 
@@ -94,7 +94,7 @@ type wholeAnswerClient struct{ api.Client }
 
 func (c wholeAnswerClient) Do(ctx context.Context, r *http.Request) (*http.Response, []byte, error) {
 	response, body, err := c.Client.Do(ctx, r)
-	if err == nil && gjson.GetBytes(body, "isPartial").Bool() {
+	if err == nil && laxjson.Get(body, "isPartial").Bool() {
 		err = errMarkedPartial
 	}
 	return response, body, err
@@ -139,8 +139,8 @@ func statusError(status int, reason string, isPage bool) *usererr.Error {
 // reasonOf returns the text of a failure without the request's credentials, or "" for a web page.
 func (p *prometheusClient) reasonOf(text []byte, r *http.Request) string {
 	reason := strings.TrimSpace(cmp.Or(
-		gjson.GetBytes(text, "error").Str,
-		gjson.GetBytes(text, "error.message").Str,
+		laxjson.Get(text, "error").Str,
+		laxjson.Get(text, "error.message").Str,
 		string(text),
 	))
 	if strings.HasPrefix(reason, "<") {

@@ -9,8 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
@@ -81,14 +80,14 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 	file.kind = uploadKinds[in.Kind]
 	switch file.kind {
 	case fittedFile:
-		file.fittedModel = gjson.GetBytes(text, "settings.model_name").Str
-		file.fittedGPU = gjson.GetBytes(text, "settings.gpu").Str
-		file.fittedDigest = gjson.GetBytes(text, "digest").Str
-		file.fittedSpeed.Factor = cmp.Or(gjson.GetBytes(text, "weights.0").Num, 1)
+		file.fittedModel = laxjson.Get(text, "settings.model_name").Str
+		file.fittedGPU = laxjson.Get(text, "settings.gpu").Str
+		file.fittedDigest = laxjson.Get(text, "digest").Str
+		file.fittedSpeed.Factor = cmp.Or(laxjson.Get(text, "weights.0").Num, 1)
 
 		// The errors can be ignored, because the program validates the file.
-		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "findings").Raw), &file.fittedSpeed.Findings)
-		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "deployment").Raw), &file.fittedServer)
+		_ = json.Unmarshal([]byte(laxjson.Get(text, "findings").Raw), &file.fittedSpeed.Findings)
+		_ = json.Unmarshal([]byte(laxjson.Get(text, "deployment").Raw), &file.fittedServer)
 	case settingsFile:
 		file.settings, err = readSettings(file.name, text)
 	case "":

@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/internal/jsonrow"
@@ -205,7 +204,7 @@ func (r *rowReader) applyUsage(file *fileLayout, row *logRow) error {
 
 // readRuns reads the counts of each model run of a response that has several. They replace the row's summed counts.
 func (r *rowReader) readRuns(file *fileLayout, row *logRow) {
-	for _, run := range usage.Runs(gjson.Parse(file.cellFor(colModelRuns, r.cells))) {
+	for _, run := range usage.Runs(laxjson.Parse(file.cellFor(colModelRuns, r.cells))) {
 		run.Model = cmp.Or(run.Model, row.model)
 		row.modelRuns = append(row.modelRuns, run)
 	}

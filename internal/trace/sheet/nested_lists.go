@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/table"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
@@ -122,6 +123,7 @@ func (l *listFinder) examine(value gjson.Result, path string, inherited [numLoad
 	}
 
 	head := []byte(value.Raw[:min(len(value.Raw), max(maxListSampleBytes, 2*len(value.Get("0").Raw)))])
+	head = laxjson.Original(head)
 	columns := findColumns(head, &Options{Columns: l.columns}, nil)
 	list.hasRequests = columns.namesAnswers()
 	list.numRows = int(value.Get("#").Int())
@@ -135,7 +137,7 @@ func (l *listFinder) examine(value gjson.Result, path string, inherited [numLoad
 
 	// Beside a concurrency, a bare qps with many digits is the measured throughput.
 	rate := inherited[loadRate]
-	isRound := math.Mod(float64(100*gjson.Parse(rate.Value).Num)+0.001, 5) < 0.002
+	isRound := math.Mod(float64(100*laxjson.Float(laxjson.Parse(rate.Value)))+0.001, 5) < 0.002
 	if inherited[loadConcurrency].Name != "" && l.columns.Rate == "" && table.Key(rate.Name) == "qps" && !isRound {
 		inherited[loadRate] = readerkit.Partition{}
 	}
@@ -172,7 +174,7 @@ func (l *listFinder) inheritFrom(
 	userNames := [numLoadKinds]string{loadConcurrency: l.columns.Concurrency, loadRate: l.columns.Rate}
 	bestRanks := [numLoadKinds]int{math.MaxInt, math.MaxInt}
 	consider := func(parent, key string, value gjson.Result, rankOffset int) {
-		if value.Type == gjson.JSON { // such as the list of all the loads of a sweep
+		if value.Type == gjson.JSON && !laxjson.IsNaN(value) { // such as the list of all the loads of a sweep
 			return
 		}
 
@@ -187,7 +189,7 @@ func (l *listFinder) inheritFrom(
 
 			if rank >= 0 && rank+rankOffset < bestRanks[kind] {
 				bestRanks[kind] = rank + rankOffset
-				inherited[kind] = readerkit.Partition{Name: name, Value: cellOf([]byte(value.Raw))}
+				inherited[kind] = readerkit.Partition{Name: name, Value: cellOf([]byte(laxjson.Original(value.Raw)))}
 			}
 		}
 	}
@@ -213,7 +215,7 @@ func (l *listFinder) inheritFrom(
 func (l *listFinder) searchValue(row linefile.Line) {
 	text := string(row.Text)
 	numBefore := len(l.lists)
-	l.visit(gjson.Parse(text), "", [numLoadKinds]readerkit.Partition{}, 0)
+	l.visit(laxjson.Parse(text), "", [numLoadKinds]readerkit.Partition{}, 0)
 
 	// Rows that share a line are numbered consecutively, so each list begins after the rows of the one before it.
 	found := l.lists[numBefore:]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/table"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trace"
@@ -33,7 +34,7 @@ func (r *rowReader) readText(file *fileLayout, row *logRow) rowText {
 	}
 
 	for _, column := range file.text.messages {
-		if text := jsonOfCell(r.cells[column]); hasMessages(gjson.Parse(text)) {
+		if text := jsonOfCell(r.cells[column]); hasMessages(laxjson.Parse(text)) {
 			return r.readPrompt(file, row, file.Names[column], text)
 		}
 	}
@@ -92,7 +93,7 @@ func (r *rowReader) readPrompt(file *fileLayout, row *logRow, columnName, text s
 		return rowText{fault: textFault(row, columnName, message)}
 	}
 
-	cacheSalt := cmp.Or(gjson.Get(text, tasks.SaltField).Str, firstFilledCell(r.cells, file.text.cacheSalt))
+	cacheSalt := cmp.Or(laxjson.Get(text, tasks.SaltField).Str, firstFilledCell(r.cells, file.text.cacheSalt))
 	return rowText{call: stored, cacheSalt: strings.Clone(cacheSalt)}
 }
 
@@ -115,7 +116,7 @@ func (f *fileLayout) bodyMembers(cells []string) string {
 
 	// Anthropic's API also takes a list of blocks.
 	system := firstFilledCell(cells, f.text.system)
-	if blocks := jsonOfCell(system); strings.HasPrefix(blocks, "[") && gjson.Get(blocks, "0.text").Exists() {
+	if blocks := jsonOfCell(system); strings.HasPrefix(blocks, "[") && laxjson.Get(blocks, "0.text").Exists() {
 		members = append(append(members, `,"system":`...), blocks...)
 	} else if system != "" {
 		members = jsonrow.AppendText(append(members, `,"system":`...), system)
@@ -179,7 +180,7 @@ func explainDamage(text []byte) *usererr.Error {
 
 // explainUnusableText says why a cell's text is no request of a chat API. It returns nil if it knows no reason.
 func explainUnusableText(cell string) *usererr.Error {
-	value := gjson.Parse(jsonOfCell(cell))
+	value := laxjson.Parse(jsonOfCell(cell))
 	hasInput := value.IsObject() && value.Get("input").Exists()
 	hasCallItems := value.Get(`#(type=="function_call")`).Exists() || value.Get(`messages.#(type=="function_call")`).Exists()
 	if hasInput || hasCallItems {

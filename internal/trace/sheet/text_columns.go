@@ -4,8 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/table"
 	"github.com/reprise-sim/reprise/internal/base/setting"
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
@@ -88,7 +87,7 @@ func (c *columnSet) firstText(head []byte) string {
 	numRows := 0
 	for cells := range c.headRows(head, &rowSplitter{fillsAllCells: true}) {
 		for _, column := range c.text.messages {
-			if text := jsonOfCell(cells[column]); hasMessages(gjson.Parse(text)) {
+			if text := jsonOfCell(cells[column]); hasMessages(laxjson.Parse(text)) {
 				return text
 			}
 		}

@@ -14,8 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/models/hub"
@@ -94,8 +93,8 @@ func readContextLength(dir, file string, keys ...string) int {
 	if err != nil {
 		return 0
 	}
-	for _, v := range gjson.GetManyBytes(text, keys...) {
-		if v.Num >= 1 && v.Num <= math.MaxInt32 {
+	for _, key := range keys {
+		if v := laxjson.Get(text, key); v.Num >= 1 && v.Num <= math.MaxInt32 {
 			return int(v.Num)
 		}
 	}

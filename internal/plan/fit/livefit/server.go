@@ -9,8 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/config"
 	"github.com/reprise-sim/reprise/internal/replay"
 	"github.com/reprise-sim/reprise/internal/replay/probe"
@@ -143,7 +142,7 @@ func QueryServer(ctx context.Context, target, model string, o *replay.Options) (
 		Settings:  *info.Server(),
 	}
 	s.LlamaCpp = description.Dialect == dialect.LlamaCpp
-	s.Workers = len(gjson.GetBytes(status.get(ctx, dialect.WorkersPage), "workers").Array())
+	s.Workers = len(laxjson.Get(status.get(ctx, dialect.WorkersPage), "workers").Array())
 	_, statesDrafts := config.Like(&s.Settings)["engine.speculative"]
 	s.Speculates = statesDrafts || status.readActivity(ctx).Speculates
 	return s, ctx.Err()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
@@ -48,7 +49,7 @@ func (f *AdapterFinder) Find(object []byte) string {
 		return ""
 	}
 
-	adapter, _ := f.search(gjson.ParseBytes(object), "")
+	adapter, _ := f.search(laxjson.Parse(object), "")
 	return strings.Clone(adapter)
 }
 
@@ -61,7 +62,7 @@ func (f *AdapterFinder) search(object gjson.Result, prefix string) (bestAdapter 
 		if value.IsObject() && strings.Count(path, ".") < maxUnreadDepth {
 			adapter, rank = f.search(value, path+".")
 		} else if rank >= 0 {
-			adapter = AdapterName(value.String())
+			adapter = AdapterName(laxjson.Original(value.String()))
 		}
 
 		if adapter != "" && (bestAdapter == "" || rank < bestRank) {

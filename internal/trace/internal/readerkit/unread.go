@@ -9,8 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/trace"
@@ -230,8 +229,8 @@ func (u *UnreadFields) See(name string, value []byte) {
 		field.numObjects++
 		if InSample(field.numObjects-1) && strings.Count(name, ".") < maxUnreadDepth {
 			u.Sampled = u.Sampled || field.numObjects > 256
-			for key, inner := range gjson.ParseBytes(value).ForEach {
-				u.See(name+"."+key.Str, []byte(inner.Raw))
+			for key, inner := range laxjson.Parse(value).ForEach {
+				u.See(name+"."+key.Str, []byte(laxjson.Original(inner.Raw)))
 			}
 		}
 	case field.kind == LikeNothing || field.hasFittingValue:

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/journal"
 )
@@ -121,7 +121,7 @@ func splitPiece(ms float64, data []byte) responsePiece {
 	dataStart := bytes.Index(data, []byte("data: ")) + len("data: ")
 	if isEvent := bytes.HasPrefix(data, []byte("data: ")) || bytes.HasPrefix(data, []byte("event: ")); isEvent {
 		for _, path := range deltaPaths {
-			if v := gjson.Get(text[dataStart:], path); v.Str != "" && v.Index > 0 && len(v.Raw) > 2 {
+			if v := laxjson.Get(text[dataStart:], path); v.Str != "" && v.Index > 0 && len(v.Raw) > 2 {
 				from, to := dataStart+v.Index+1, dataStart+v.Index+len(v.Raw)-1
 				return responsePiece{ms, text[:from], text[from:to], text[to:], true}
 			}

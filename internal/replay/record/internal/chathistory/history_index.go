@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/journal"
 	"github.com/reprise-sim/reprise/internal/replay/record/internal/wire"
 )
@@ -212,6 +213,6 @@ func JSON(text string) json.RawMessage {
 	if wire.ValidJSON(text) {
 		return json.RawMessage(text)
 	}
-	quoted, _ := json.Marshal(text) // a string can always be quoted
+	quoted, _ := json.Marshal(laxjson.Original(text)) // a string can always be quoted
 	return quoted
 }

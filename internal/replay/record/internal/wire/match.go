@@ -8,6 +8,8 @@ import (
 
 	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
+
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 // otherFields affect the response but are neither messages nor sampling parameters. Playback compares their digests.
@@ -26,9 +28,10 @@ func otherFieldDigests(root jsonObject, r *Request) (digests map[string]string) 
 			digests = map[string]string{}
 		}
 
-		text := strings.Join(strings.Fields(v.Raw), "") // lists of ids are too long to decode twice
+		raw := laxjson.Original(v.Raw)
+		text := strings.Join(strings.Fields(raw), "") // lists of ids are too long to decode twice
 		if v.Get("0").Type != gjson.Number {
-			text = CanonicalJSON(v.Raw)
+			text = CanonicalJSON(raw)
 		}
 		digests[name] = strconv.FormatUint(xxh3.HashString(text), 16)
 	}

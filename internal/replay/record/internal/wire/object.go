@@ -6,6 +6,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/files/jsondepth"
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 // jsonObject holds the members of a JSON object, found in one pass. gjson would rescan the text for
@@ -36,7 +37,7 @@ func (o jsonObject) parse(text []byte) (members jsonObject, ok bool) {
 	if len(text) < 2 || text[0] != '{' || text[len(text)-1] != '}' || !jsondepth.OK(text) {
 		return nil, false
 	}
-	return o.read(gjson.ParseBytes(text)), true
+	return o.read(laxjson.Parse(text)), true
 }
 
 func (o jsonObject) get(name string) gjson.Result {
@@ -49,7 +50,10 @@ func (o jsonObject) get(name string) gjson.Result {
 }
 
 // ValidJSON reports whether a text is valid JSON that is not nested too deeply to parse safely.
-func ValidJSON(text string) bool { return jsondepth.OK([]byte(text)) && gjson.Valid(text) }
+func ValidJSON(text string) bool { return jsondepth.OK([]byte(text)) && wasValid(text) }
+
+// wasValid reports whether a value was standard JSON as it was sent. Some servers accept NaN.
+func wasValid(raw string) bool { return gjson.Valid(laxjson.Original(raw)) }
 
 // firstPresent returns the value at the first of the paths that exists and is not null.
 func firstPresent(v gjson.Result, paths ...string) gjson.Result {

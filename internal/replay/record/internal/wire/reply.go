@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	servers "github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/internal/trace/experts"
@@ -235,7 +236,7 @@ func (r *Reply) addReasoning(v gjson.Result) {
 func (r *Reply) parseCommonFields(root jsonObject) {
 	setString(&r.ID, root.get("id"))
 	setString(&r.Model, root.get("model"))
-	if m := root.get("metrics"); m.IsObject() && gjson.Valid(m.Raw) {
+	if m := root.get("metrics"); m.IsObject() && wasValid(m.Raw) {
 		r.Metrics = json.RawMessage(m.Raw)
 	}
 }
@@ -293,7 +294,7 @@ func (r *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 		tool.argsBuilder.WriteString(args.Str)
 		tool.Args = tool.argsBuilder.String()
 	case args.Type == gjson.JSON:
-		tool.Args = strings.Clone(args.Raw)
+		tool.Args = strings.Clone(laxjson.Original(args.Raw))
 	}
 
 	tool.Ms, tool.Output = r.nowMs, int32(len(r.OutputIDs))

@@ -87,7 +87,7 @@ func samplingParams(body jsonObject) json.RawMessage {
 
 	for _, m := range body {
 		isKept := samplingFields[m.name] || engineFields[m.name] || thinkingFields[m.name] || replayFields[m.name]
-		if m.value.Type != gjson.Null && isKept && gjson.Valid(m.value.Raw) { // some servers accept NaN
+		if m.value.Type != gjson.Null && isKept && wasValid(m.value.Raw) {
 			b.WriteByte(separator(&b))
 			b.WriteString(`"` + m.name + `":` + m.value.Raw)
 		}
@@ -141,7 +141,7 @@ var (
 
 // Offered returns the tool definitions as JSON without credentials, or nil if there are none.
 func (r *Request) Offered() json.RawMessage {
-	if r.Tools == "" || !gjson.Valid(r.Tools) {
+	if r.Tools == "" || !wasValid(r.Tools) {
 		return nil
 	}
 	var b bytes.Buffer

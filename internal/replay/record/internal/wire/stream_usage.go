@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 // The request member with which a client asks for the token counts of a stream, and the object that holds it.
@@ -20,11 +22,11 @@ const jsonSpaces = " \t\r\n"
 func WithUsageOption(request []byte) []byte {
 	const asking = `"` + IncludeUsage + `":true`
 	isObject := bytes.HasPrefix(bytes.TrimLeft(request, jsonSpaces), []byte("{"))
-	if !isObject || gjson.GetBytes(request, "stream").Type != gjson.True {
+	if !isObject || laxjson.Get(request, "stream").Type != gjson.True {
 		return nil
 	}
 
-	options := gjson.GetBytes(request, StreamOptions)
+	options := laxjson.Get(request, StreamOptions)
 	switch {
 	case !options.Exists():
 		return withFirstMember(request, bytes.IndexByte(request, '{'), `"`+StreamOptions+`":{`+asking+`}`)
@@ -34,7 +36,7 @@ func WithUsageOption(request []byte) []byte {
 		return nil
 	}
 
-	switch include := gjson.GetBytes(request, StreamOptions+"."+IncludeUsage); {
+	switch include := laxjson.Get(request, StreamOptions+"."+IncludeUsage); {
 	case !include.Exists():
 		return withFirstMember(request, options.Index, asking)
 	case include.Type == gjson.False || include.Type == gjson.Null:

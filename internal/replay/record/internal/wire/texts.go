@@ -5,6 +5,8 @@ import (
 
 	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
+
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 // InputText is a text that the model is given rather than one that it wrote: a text of a system, user or tool message.
@@ -59,7 +61,7 @@ func appendTexts(texts []InputText, content gjson.Result, callID string) []Input
 // Words returns the strings in the arguments of a tool call, also in lists and objects.
 func (t *ToolCall) Words() []string {
 	const maxDepth = 4
-	return appendStrings(nil, gjson.Parse(t.Args), maxDepth)
+	return appendStrings(nil, laxjson.Parse(t.Args), maxDepth)
 }
 
 func appendStrings(texts []string, v gjson.Result, depth int) []string {

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 // tokenizeFields are the chat request fields that affect tokenization. /tokenize accepts the same
@@ -155,7 +157,7 @@ func withMember(m json.RawMessage, name string, v gjson.Result) json.RawMessage 
 	return slices.Concat([]byte(`{"`+name+`":`+v.Raw+","), bytes.TrimLeft(m, " \t\r\n{"))
 }
 
-func rawJSON(v gjson.Result) json.RawMessage { return json.RawMessage(v.Raw) }
+func rawJSON(v gjson.Result) json.RawMessage { return json.RawMessage(laxjson.Original(v.Raw)) }
 
 func marshal(v any) []byte {
 	text, _ := json.Marshal(v) // nil if a raw member is invalid JSON

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 const usageKey = `"usage"`
@@ -37,13 +39,13 @@ type UsageFilter struct {
 // as OpenRouter send these unasked.
 func (f *UsageFilter) ForClient(event []byte) (edited []byte, isVisible bool) {
 	wasComplete := f.finished.areAll(f.NumChoices)
-	choices := gjson.GetBytes(event, "choices").Array()
+	choices := laxjson.Get(event, "choices").Array()
 	hasFinishReason := false
 	for _, choice := range choices {
 		hasFinishReason = f.finished.add(choice) || hasFinishReason
 	}
 
-	usage := gjson.GetBytes(event, "usage")
+	usage := laxjson.Get(event, "usage")
 	if usage.Raw == "null" {
 		return withoutUsage(event, usage), true
 	}
@@ -76,9 +78,9 @@ func isCompleteResult(event []byte) bool {
 // isFromVLLM reports whether an event has a sign of vLLM. Its first chunk has prompt_token_ids, if only as null, and its
 // last event has its fingerprint (serving.py of its chat completions and of its completions).
 func isFromVLLM(event []byte) bool {
-	return gjson.GetBytes(event, "prompt_token_ids").Exists() ||
-		gjson.GetBytes(event, "choices.0.prompt_token_ids").Exists() ||
-		strings.HasPrefix(gjson.GetBytes(event, "system_fingerprint").Str, "vllm-")
+	return laxjson.Get(event, "prompt_token_ids").Exists() ||
+		laxjson.Get(event, "choices.0.prompt_token_ids").Exists() ||
+		strings.HasPrefix(laxjson.Get(event, "system_fingerprint").Str, "vllm-")
 }
 
 // saysAnything is false for a choice with an empty delta, such as the one in LiteLLM's event with usage.

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/trace"
@@ -259,7 +258,7 @@ func (p *claudeParser) parseResponse(v jsonrow.Value, history *rowHistory, rowID
 
 // parseUsage reads the usage of a response, and its runs if it has several.
 func (p *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
-	t, runs := p.readTokenCounts(v, claudeUsageFields), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
+	t, runs := p.readTokenCounts(v, claudeUsageFields), usage.Runs(laxjson.Parse(v.Opt("iterations").Raw()))
 	if runs == nil {
 		checkLengths(v, t)
 	}

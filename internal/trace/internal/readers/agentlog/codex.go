@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/internal/trace/internal/readerkit"
@@ -213,7 +212,7 @@ func (p *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited boo
 	switch role := payload.Opt("role").Text(); {
 	case strings.HasSuffix(kind, "_output"):
 		if t := p.endTool(id, ms); t != nil && t.name == "spawn_agent" && payload.Opt("output").IsText() {
-			if child := gjson.Get(payload.Opt("output").Text(), "agent_id").Str; child != "" {
+			if child := laxjson.Get(payload.Opt("output").Text(), "agent_id").Str; child != "" {
 				t.recordSpawn(p.agentNamed(child))
 			}
 		}

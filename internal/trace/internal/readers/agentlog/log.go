@@ -24,6 +24,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
@@ -300,10 +301,10 @@ type usageField struct {
 // readTokenCounts applies the usage rules to the counts in v. An absent count is 0.
 func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.Tokens {
 	if readerkit.InSample(l.numUsages) {
-		for key, value := range gjson.ParseBytes(v.Raw()).ForEach {
-			if value.Type == gjson.Number &&
+		for key, value := range laxjson.Parse(v.Raw()).ForEach {
+			if (value.Type == gjson.Number || laxjson.IsNaN(value)) &&
 				!slices.ContainsFunc(fields, func(f usageField) bool { return f.name == key.Str }) {
-				l.unread.See(key.Str, []byte(value.Raw))
+				l.unread.See(key.Str, []byte(laxjson.Original(value.Raw)))
 			}
 		}
 	}

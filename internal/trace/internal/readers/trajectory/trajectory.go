@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/internal/chatcalls"
@@ -173,7 +174,7 @@ func lastTimestampMs(messages []jsonrow.Value) float64 {
 // models/litellm_model.py and models/utils/actions_text.py.
 func rejectedAnswer(p *readerkit.Pass, extra jsonrow.Value) *chatcalls.Message {
 	// These fields hold whatever a model's client returned, so no shape of them is a fault of the file.
-	fields := gjson.ParseBytes(extra.Raw())
+	fields := laxjson.Parse(extra.Raw())
 	if fields.Get("interrupt_type").Str != "FormatError" {
 		return nil
 	}
@@ -189,17 +190,20 @@ func rejectedAnswer(p *readerkit.Pass, extra jsonrow.Value) *chatcalls.Message {
 	}
 	switch text.Type {
 	case gjson.String:
+		return chatcalls.TextMessage(chatcalls.Assistant, text.Str)
 	case gjson.Null:
 		p.Note("rejected answers whose text is missing, taken as empty")
 	default:
 		p.Note("rejected answers of an unknown shape, whose JSON is taken as their text")
 	}
-	return chatcalls.TextMessage(chatcalls.Assistant, text.String())
+	return chatcalls.TextMessage(chatcalls.Assistant, laxjson.Original(text.String()))
 }
 
 // assistantMessage reads the message of a chat response, whatever its role. It returns nil for another shape.
 func assistantMessage(message gjson.Result) *chatcalls.Message {
-	isListOrNull := func(v gjson.Result) bool { return v.Type == gjson.Null || (v.IsArray() && gjson.Valid(v.Raw)) }
+	isListOrNull := func(v gjson.Result) bool {
+		return v.Type == gjson.Null || (v.IsArray() && gjson.Valid(laxjson.Original(v.Raw)))
+	}
 	content, toolCalls := message.Get("content"), message.Get("tool_calls")
 	hasContent := content.Type == gjson.String || isListOrNull(content)
 	if (!content.Exists() && !toolCalls.Exists()) || !hasContent || !isListOrNull(toolCalls) {
