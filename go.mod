@@ -21,7 +21,7 @@ require (
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
-	github.com/tidwall/gjson v1.20.7 // from 1.21 on, it misreads the NaN and Infinity that Python writes
+	github.com/tidwall/gjson v1.22.4
 	github.com/tidwall/pretty v1.4.0
 	github.com/vbauerster/mpb/v8 v8.17.1
 	github.com/vmihailenco/msgpack/v5 v5.4.1
