@@ -131,3 +131,14 @@ func TestPromptsThatFailToGrowAreNotReadAsWholeSilently(t *testing.T) {
 		expect.Equal(t, name, strings.Contains(fmt.Sprint(report.Notes), "--format mooncake-delta"), c.warns)
 	}
 }
+
+func TestANaNHidesNeitherDeltasNorTheirBlockSize(t *testing.T) {
+	const rows = `{"session_id":"s","input_length":128,"output_length":50,"hash_ids":[1,2],"a":NaN,"group_id":1,"b":NaN,"block_size":64}
+{"session_id":"s","input_length":64,"output_length":50,"hash_ids":[3],"a":NaN,"delay":1}
+`
+
+	header := openText(t, rows, Options{}).Header()
+
+	expect.Equal(t, "format", header.Format, "mooncake-delta")
+	expect.Equal(t, "block size", header.BlockSize, 64)
+}

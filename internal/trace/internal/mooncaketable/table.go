@@ -10,8 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/base/files/table"
 	"github.com/reprise-sim/reprise/internal/base/files/textfile"
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
@@ -61,7 +60,7 @@ type DeclaredBlockSize struct {
 
 // Add reads a row from [Files.Add]. It rejects a size that differs from that of an earlier file.
 func (d *DeclaredBlockSize) Add(in *trace.Input, row []byte) error {
-	switch size := gjson.GetBytes(row, "block_size").Int(); {
+	switch size := laxjson.Get(row, "block_size").Int(); {
 	case size <= 0 || size > math.MaxInt32:
 	case d.declaredBy == nil:
 		d.BlockSize, d.declaredBy = int(size), in

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/internal/trace/internal/mooncaketable"
@@ -33,7 +34,7 @@ type turnRow struct {
 func Synthesized(head []byte) (hasDeltaRow bool) {
 	session, firstBlock := "", ""
 	for row := range trace.HeadRows(head) {
-		v := gjson.GetManyBytes(row, "session_id", "hash_ids.0", "group_id", "delay")
+		v := gjson.GetManyBytes(laxjson.Standard(row), "session_id", "hash_ids.0", "group_id", "delay")
 		name := v[0].Raw
 		block := v[1].Raw
 		hasGroup := v[2].Exists()
