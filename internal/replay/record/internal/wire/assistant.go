@@ -7,6 +7,8 @@ import (
 
 	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
+
+	"github.com/reprise-sim/reprise/internal/base/files/laxjson"
 )
 
 // assistantTurn is the part of a response that clients send back: its text and the tool calls that
@@ -44,7 +46,8 @@ func (t *assistantTurn) addPartsToRest(content gjson.Result) {
 }
 
 func (t *assistantTurn) addToolCall(id, args gjson.Result) {
-	t.callIDs, t.callArgs = append(t.callIDs, id.Str), append(t.callArgs, args.String())
+	t.callIDs = append(t.callIDs, id.Str)
+	t.callArgs = append(t.callArgs, laxjson.Original(args.String()))
 }
 
 func (r *Reply) assistantTurn() assistantTurn {

@@ -113,3 +113,13 @@ func TestAnImageWeighsAsMuchAsTextOfItsTokens(t *testing.T) {
 	_, totalBytes, _ := r.Sizes(300)
 	expect.Equal(t, "the conversation", totalBytes, 30+2*300)
 }
+
+func TestARepeatedToolCallWithANonFiniteNumberMatchesItsResponse(t *testing.T) {
+	for _, number := range []string{"NaN", "Infinity"} {
+		answer := `{"type":"message","role":"assistant","content":[{"type":"tool_use","id":"c1","name":"fill","input":{"value":` + number + `}}]}`
+
+		next := conversationOf(Messages, answer)
+
+		expect.Equal(t, number, next.Said(1), []uint64{next.Answer(replyOfBody(Messages, answer))})
+	}
+}
