@@ -172,6 +172,7 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	}
 
 	if keepsDurations {
+		f.dropVagueLatencies(measures)
 		f.findUnits(measures, rows)
 		return measures
 	}

@@ -121,3 +121,11 @@ func TestAVagueTotalGivesWayToTheTimesOfItsRequest(t *testing.T) {
 		expect.Equal(t, text, servedIn(t, text), "80 2080")
 	}
 }
+
+func TestAVagueTotalGivesWayToTheTPOTOfARequestWithoutAStart(t *testing.T) {
+	log, err := openWith(t, Options{Measurement: true}, "input_tokens,output_tokens,ttft_ms,tpot_ms,wall_time\n500,101,80,20,183.2\n")
+
+	expect.NoError(t, err)
+	recorded := tasks.Recorded(&tracetest.Tasks(t, log)[0].Nodes[0])
+	expect.Equal(t, "latency", recorded.EndMs-recorded.StartMs, 2080)
+}
