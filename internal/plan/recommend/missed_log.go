@@ -35,7 +35,8 @@ func partInQuestion(log trace.Trace, c *config.Config) trace.Trace {
 	}
 
 	spec := work.Spec{Trace: log, Arrival: c.Arrival, Limits: c.Limits, Window: c.Metrics}
-	spec.Arrival.Scale = nil // only the logged requests have times
+	spec.Arrival.Scale = nil   // only the logged requests have times
+	spec.KeepsColdStart = true // otherwise the traffic before the part is selected too, as a warm-up
 	return spec.Selected()
 }
 

@@ -61,6 +61,7 @@ func TestOnlyThePartOfALogAfterItsStartIsJudged(t *testing.T) {
 	}{
 		{settings: []string{"arrival.from_s=100"}},
 		{settings: []string{"arrival.from_s=300", "arrival.profile.duration_s=60"}},
+		{settings: []string{"arrival.from_s=100", "arrival.profile.duration_s=240"}}, // the load test is its warm-up
 		{settings: []string{"arrival.from_s=80"}, want: &study.MissedLog{Attainment: new(300.0 / 320)}},
 		{settings: []string{"arrival.from_s=80", "arrival.scale=2"}, want: &study.MissedLog{Attainment: new(300.0 / 320)}},
 	} {
