@@ -269,6 +269,12 @@ func rulesFor(backend, version string) (rules string, exact bool) {
 		return "vllm-0.35", false
 	}
 
+	// SGLang 1.0.2 decides differently from the earlier releases of 1.0.
+	var patch int
+	if _, err := fmt.Sscanf(version, "1.0.%d", &patch); backend == "sglang" && err == nil && patch < 2 {
+		return "sglang-1.0.1", true
+	}
+
 	for _, rules = range versionedRules(backend) {
 		rulesVersion := strings.TrimPrefix(rules, backend+"-")
 		if order := slices.Compare(majorMinor(rulesVersion), majorMinor(version)); order <= 0 {

@@ -269,7 +269,10 @@ func (p *pool) whyEngineKeyUnused(name string) string {
 		return textIf(engineCfg.SGLang.DisableOverlap, "engine.sglang.disable_overlap_schedule turns off all overlap")
 	case "sglang.num_reserved_decode_tokens":
 		return textIf(p.role != metrics.DecodePool, "only a decode pool reads it")
-	case "sglang.radix_eviction_policy", "sglang.waiting_prefix_refresh":
+	case "sglang.waiting_prefix_refresh":
+		return cmp.Or(p.whyEngineKeyUnused("sglang.radix_eviction_policy"),
+			textIf(engineCfg.Rules == "sglang-1.0", "SGLang always refreshes from 1.0.2 on"))
+	case "sglang.radix_eviction_policy":
 		return textIf(!engineCfg.EnablePrefixCaching, "engine.enable_prefix_caching is off")
 	case "sglang.slru_protected_threshold", "sglang.tlru_threshold", "sglang.tlru_next_prompt_estimate":
 		if p.isFromServer(p.keyOf("engine." + name)) { // it belongs to the servers' order, which the user may replace

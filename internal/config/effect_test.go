@@ -104,7 +104,7 @@ var probeHints = map[string]string{
 	"engine.gpu_memory_utilization":                                  "0.3|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
 	"engine.vllm.prefix_cache_retention_interval":                    "-1|" + burst + " latency.gpu=h100-sxm latency.model_name=gpt-oss-20b",
 	"engine.vllm.scheduler_reserve_full_isl":                         "|" + burst + " engine.num_gpu_blocks=1000",
-	"engine.sglang.waiting_prefix_refresh":                           "|" + burst + " engine.backend=sglang engine.block_size=64 engine.num_gpu_blocks=8000 engine.max_num_seqs=8 arrival.speedup=1",
+	"engine.sglang.waiting_prefix_refresh":                           "|" + burst + " engine.backend=sglang engine.rules=sglang-1.0.1 engine.block_size=64 engine.num_gpu_blocks=8000 engine.max_num_seqs=8 arrival.speedup=1",
 	"engine.sglang.priority_scheduling_preemption_threshold":         "100|engine.sglang.enable_priority_scheduling=true engine.max_num_seqs=2",
 	"engine.sglang.slru_protected_threshold":                         "100|" + evicting + "slru",
 	"engine.sglang.tlru_threshold":                                   "5000|" + evicting + "tlru engine.sglang.tlru_threshold=1",

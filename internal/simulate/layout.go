@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/metrics"
@@ -24,7 +25,7 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 // uncheckedTiers is like uncheckedCache for the tiers below the GPU. The real schedulers were run with the
 // engines' own host memory and a store behind it, and only their hits were compared (test/conformance/reference).
 func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
-	compared := p.Engine.Rules == "vllm-0.36" || p.Engine.Rules == "vllm-0.35" || p.Engine.Rules == "sglang-1.0"
+	compared := slices.Contains([]string{"vllm-0.36", "vllm-0.35", "sglang-1.0", "sglang-1.0.1"}, p.Engine.Rules)
 	nativeOffload := cache.Host() && (!cache.WritesBack() || (p.underSGLang() && !cache.Store.On()))
 	switch {
 	case !cache.Tiered() || p.Role == metrics.DecodePool:

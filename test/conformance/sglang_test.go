@@ -79,7 +79,7 @@ type sglangPass struct {
 }
 
 // The sglang rules match the real scheduler's batches, queues, ratio and pool, both pass by pass
-// and in stretches. Logs of versions after 0.5 are checked against the newest rules.
+// and in stretches. Logs of versions after 1.0.1 are checked against the newest rules.
 func TestDecisionsEqualSGLang(t *testing.T) {
 	slow.Skip(t)
 	var rules string
@@ -99,9 +99,13 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 			}
 		}
 	}, func(engine string) bool {
-		rules = "sglang"
-		if strings.HasPrefix(engine, "SGLang 0.5") {
+		switch release, _, _ := strings.Cut(engine, ","); {
+		case strings.HasPrefix(release, "SGLang 0.5"):
 			rules = "sglang-0.5"
+		case release == "SGLang 1.0.1":
+			rules = "sglang-1.0.1"
+		default:
+			rules = "sglang"
 		}
 		return strings.HasPrefix(engine, "SGLang")
 	})

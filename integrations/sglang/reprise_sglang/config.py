@@ -1,4 +1,4 @@
-"""What SGLang's configuration means for forcing. It follows the arguments of SGLang 1.0.1."""
+"""What SGLang's configuration means for forcing. It follows the arguments of SGLang 1.0.2."""
 
 from __future__ import annotations
 

@@ -78,7 +78,7 @@ func since(release ...int) condition {
 		if stated := parseRelease(s.Version); stated != nil {
 			return slices.Compare(stated, release) >= 0
 		}
-		return releaseByRules[s.Rules] == nil
+		return releaseByRules[s.Rules] == nil || slices.Compare(firstReleaseByRules[s.Rules], release) >= 0
 	}
 }
 
@@ -94,7 +94,12 @@ func upTo(release ...int) condition {
 }
 
 // releaseByRules holds the releases that the rule sets follow, apart from each engine's newest.
-var releaseByRules = map[string][]int{"sglang-0.5": {0, 5, 23}, "vllm-0.32": {0, 32, 0}, "vllm-0.35": {0, 35, 0}}
+var releaseByRules = map[string][]int{
+	"sglang-0.5": {0, 5, 23}, "sglang-1.0.1": {1, 0, 1}, "vllm-0.32": {0, 32, 0}, "vllm-0.35": {0, 35, 0},
+}
+
+// firstReleaseByRules holds the earliest release that an older rule set stands for, where it has one.
+var firstReleaseByRules = map[string][]int{"sglang-1.0.1": {1, 0, 0}}
 
 var releasePattern = lazyregexp.New(`^v?(\d+)\.(\d+)(?:\.(\d+))?`)
 

@@ -17,7 +17,7 @@ func (r *row) appliesTo(s *Server) bool {
 	return !slices.ContainsFunc(r.conditions, func(holds condition) bool { return !holds(s) })
 }
 
-// rowsByBackend follows vLLM 0.36.0 (model_executor/models/config.py) and SGLang 1.0.1 (srt/arg_groups). A later row
+// rowsByBackend follows vLLM 0.36.0 (model_executor/models/config.py) and SGLang 1.0.2 (srt/arg_groups). A later row
 // replaces what an earlier one has set.
 //
 // If a rule differs between releases, its rows name those in whose source it was read, and no row covers the releases in

@@ -43,8 +43,12 @@ var serverVersions = []serverDefaults{
 	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, vllmTiersWithGB10, true, false},
 	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers, false, false},
 	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Separate, sglangTiers(128, 128), false, true},
+	{"sglang", "sglang-1.0.1", 1, 0, capacity.Static, capacity.Separate, sglangTiers(128, 128), false, true},
 	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Separate, sglangTiers(48, 32), false, false},
 }
+
+// isSGLang1 reports whether the defaults are those of a release of SGLang 1.0.
+func (sd *serverDefaults) isSGLang1() bool { return strings.HasPrefix(sd.ruleSet, "sglang-1.0") }
 
 // vllmUtilization is vLLM's default gpu_memory_utilization without the extensible KV cache.
 const vllmUtilization = 0.92
@@ -209,7 +213,7 @@ func (sd *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) 
 	if l.StageGPUs() >= 4 {
 		graph = tier.maxGraphSeqs[1]
 	}
-	if sd.ruleSet == "sglang-1.0" && l.DP > 1 && seqs > 0 {
+	if sd.isSGLang1() && l.DP > 1 && seqs > 0 {
 		return min(graph, seqs)
 	}
 	return graph

@@ -49,7 +49,7 @@ func quantizesActivations(s latency.Settings, d latency.Deployment, m *arch.Mode
 // Checkpoints of FP8 with such experts, such as MiMo's, do not pass through that method (Fp8Config.get_quant_method).
 func expandsExperts(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU) bool {
 	defaults := findServerDefaults(d)
-	if defaults == nil || defaults.ruleSet != "sglang-1.0" {
+	if defaults == nil || !defaults.isSGLang1() {
 		return false
 	}
 
@@ -72,7 +72,7 @@ func widenMXFP4(w *work.Deployment) {
 // applyCurrentSGLang lowers the factors where SGLang 1.0 is faster than the versions in the calibration.
 func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *roofline.Setup) {
 	if defaults := findServerDefaults(d); defaults == nil ||
-		defaults.ruleSet != "sglang-1.0" ||
+		!defaults.isSGLang1() ||
 		setup.Engine.Name != "sglang" {
 		return
 	}

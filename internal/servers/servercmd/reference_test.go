@@ -27,7 +27,7 @@ type realFlag struct {
 // lack beside [retiredVLLM]: flags of older versions, and those that are read before the parser runs.
 var notInParser = map[string]string{
 	"vllm 0.36.0":  "config -O rope-scaling log-config-file",
-	"sglang 1.0.1": "config model-type dry-run cuda-graph-max-bs disable-piecewise-cuda-graph",
+	"sglang 1.0.2": "config model-type dry-run cuda-graph-max-bs disable-piecewise-cuda-graph",
 }
 
 func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {

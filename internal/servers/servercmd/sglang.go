@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 )
 
-// sglang follows ServerArgs of SGLang 0.5.23 and 1.0.1.
+// sglang follows ServerArgs of SGLang 0.5.23 to 1.0.2.
 var sglang = &engineSyntax{
 	name:      "sglang",
 	modules:   []string{"sglang.launch_server", "dynamo.sglang"},

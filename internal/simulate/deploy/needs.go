@@ -49,7 +49,7 @@ func (d *Deployment) Needs() (needs []LaunchRequirement) {
 		if draftMethodIn("dflash dspark").appliesTo(d) && attentionDP.appliesTo(d) { // _handle_dflash, _handle_dspark
 			needs = append(needs, LaunchRequirement{Flag: "enable-dp-lm-head"})
 		}
-		if modelIn("step5").appliesTo(d) { // _step5_overrides
+		if modelIn("step5").appliesTo(d) && beforeSGLang102.appliesTo(d) { // _step5_overrides
 			needs = append(needs, LaunchRequirement{Flag: "language-model-only"})
 		}
 	}

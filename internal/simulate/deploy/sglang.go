@@ -29,7 +29,7 @@ func (d *Deployment) separatePools(e *engine.Settings) capacity.Pools {
 func (d *Deployment) explainGraphs(chosen *predict.Choice) string {
 	text := fmt.Sprintf("SGLang's default leaves room for chunks of %d tokens, and for CUDA graphs of %d requests on each of %d DP ranks",
 		chosen.MaxTokens, chosen.RankGraphs, d.Engine.DPSize)
-	if d.Server().Rules == "sglang-1.0" {
+	if sinceSGLang1.appliesTo(d) {
 		text += ", which a lower engine.max_num_seqs shrinks"
 	}
 	return text

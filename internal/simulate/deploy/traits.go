@@ -89,6 +89,9 @@ var (
 			capabilityByGeneration[d.GPU.Generation] > 0 &&
 			capabilityByGeneration[d.GPU.Generation] < hopper
 	})
+	notDatacenterBlackwell = serverTrait("a GPU other than a data center's Blackwell", func(d *Deployment) bool {
+		return d.GPU != nil && d.GPU.Generation != "blackwell"
+	})
 	lowLatencyKernels = serverTrait("DeepEP's low-latency kernels", func(d *Deployment) bool {
 		return d.Sharded.Exchange == work.LowLatency || (d.Sharded.Exchange == work.DeepEP && !d.use.onlyPrefills())
 	})
@@ -119,8 +122,11 @@ var (
 	packedCache = serverTrait("the packed KV cache of this model",
 		modelIn("deepseek_ref deepseek_v4 deepseek_v41 dots3_note step5").appliesTo)
 	// This model's indexer keeps the newest keys in a CircularBufferManager.
-	ringCache     = serverTrait("the indexer's cache of this model", modelIn("qwen4_exp").appliesTo)
-	beforeVLLM036 = rulesIn("vllm-0.32 vllm-0.35")
+	ringCache       = serverTrait("the indexer's cache of this model", modelIn("qwen4_exp").appliesTo)
+	beforeVLLM036   = rulesIn("vllm-0.32 vllm-0.35")
+	sinceSGLang1    = rulesIn("sglang-1.0.1 sglang-1.0")
+	sinceSGLang102  = rulesIn("sglang-1.0")
+	beforeSGLang102 = rulesIn("sglang-0.5 sglang-1.0.1")
 )
 
 // The traits of a pair. p is the prefill pool's deployment, and d the decode pool's.

@@ -6,7 +6,7 @@ import "github.com/reprise-sim/reprise/internal/models/capacity"
 // start from [Defaults].
 type Settings struct {
 	Backend string `yaml:"backend" json:"backend" doc:"engine to simulate" enum:"vllm,sglang,trtllm"`
-	Rules   string `yaml:"rules" json:"rules" doc:"scheduler version; a bare name means the newest" empty:"the backend's default" enum:",vllm,vllm-0.36,vllm-0.35,vllm-0.32,sglang,sglang-1.0,sglang-0.5,aisimulate,aisimulate-0.13"`
+	Rules   string `yaml:"rules" json:"rules" doc:"scheduler version; a bare name means the newest" empty:"the backend's default" enum:",vllm,vllm-0.36,vllm-0.35,vllm-0.32,sglang,sglang-1.0,sglang-1.0.1,sglang-0.5,aisimulate,aisimulate-0.13"`
 
 	BlockSize                 int      `yaml:"block_size" json:"block_size" doc:"tokens per KV block (sglang: 1, trtllm: 32)"`
 	NumGPUBlocks              int      `yaml:"num_gpu_blocks" json:"num_gpu_blocks" doc:"KV blocks per data-parallel rank (the vllm rules reserve one); with latency.gpu, as many as fit"`

@@ -15,7 +15,7 @@ type SGLang struct {
 	DisableOverlap     bool   `yaml:"disable_overlap_schedule" json:"disable_overlap_schedule" doc:"schedule a forward pass only after the previous one ends"`
 	MixedChunk         bool   `yaml:"enable_mixed_chunk" json:"enable_mixed_chunk" doc:"let running requests decode in prefill batches"`
 	EvictionPolicy     string `yaml:"radix_eviction_policy" json:"radix_eviction_policy" doc:"eviction order" enum:"lru,lfu,slru,priority,tlru"`
-	RefreshWaiting     bool   `yaml:"waiting_prefix_refresh" json:"waiting_prefix_refresh" doc:"under lru, keep the cached prefixes of waiting requests recent"`
+	RefreshWaiting     bool   `yaml:"waiting_prefix_refresh" json:"waiting_prefix_refresh" doc:"under lru, keep the cached prefixes of waiting requests recent; always on from SGLang 1.0.2"`
 	RetractionPolicy   string `yaml:"retraction_policy" json:"retraction_policy" doc:"retract the request with the fewest outputs, or the least urgent" enum:"length,priority"`
 	MaxQueuedRequests  *int   `yaml:"max_queued_requests" json:"max_queued_requests" doc:"maximum waiting requests per DP rank" null:"no limit"`
 	PrefillMaxRequests *int   `yaml:"prefill_max_requests" json:"prefill_max_requests" doc:"maximum requests per prefill batch" null:"no limit"`

@@ -41,6 +41,7 @@ type RadixRules struct {
 	TailTokens    int  // under [TLRU], the last tokens of a path, which its next prompt may have to compute again
 
 	KeepsEarlierStates bool // a new recurrent state does not free those of its ancestors
+	KeepsTwoStates     bool // it frees them only until its path has two states
 }
 
 // Content is the tokens of one request. The tree refers to it while it caches any of them.

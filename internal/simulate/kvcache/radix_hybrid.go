@@ -54,7 +54,9 @@ func (t *Radix) insertSideData(c *Claim, oldEnd, firstNew int) {
 	case tip != &t.root && !tip.side.isPresent:
 		c.side.numStates--
 		t.sidePool.allocateData(tip, t.clock)
-		if !t.KeepsEarlierStates {
+		if t.KeepsTwoStates {
+			t.dropExcessStates(tip)
+		} else if !t.KeepsEarlierStates {
 			t.dropEarlierStates(tip)
 		}
 	}
@@ -86,12 +88,37 @@ func (t *Radix) insertWindows(c *Claim, oldEnd, firstNew int) {
 	}
 }
 
-// dropEarlierStates frees the states of tip's ancestors, except locked ones and those at forks (SGLang 1.0
+// dropEarlierStates frees the states of tip's ancestors, except locked ones and those at forks (SGLang 1.0.1
 // MambaComponent._evict_excess_path_states).
 func (t *Radix) dropEarlierStates(tip *Prefix) {
 	for n := tip.parent; n != &t.root; n = n.parent {
 		if n.side.locks == 0 && n.numChildren == 1 {
 			t.sidePool.freeData(n)
 		}
+	}
+}
+
+// dropExcessStates frees the states of tip's ancestors, from the root on, until its path has two. It spares locked
+// states, and the last state at or before each fork (SGLang 1.0.2 MambaComponent._evict_excess_path_states).
+func (t *Radix) dropExcessStates(tip *Prefix) {
+	droppable := make([]*Prefix, 0, 8) // the deepest first
+	numStates := 1
+	servesFork := false
+	for n := tip.parent; n != &t.root; n = n.parent {
+		servesFork = servesFork || n.numChildren > 1
+		if !n.side.isPresent {
+			continue
+		}
+
+		numStates++
+		if n.side.locks == 0 && !servesFork {
+			droppable = append(droppable, n)
+		}
+		servesFork = false
+	}
+
+	for i := len(droppable) - 1; i >= 0 && numStates > 2; i-- {
+		t.sidePool.freeData(droppable[i])
+		numStates--
 	}
 }

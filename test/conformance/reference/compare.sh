@@ -19,7 +19,7 @@ declare -A scenarios=([vllm]= [sglang]=)
 case ${VERSIONS:-newest} in
 newest) replays=1000 vllm_cases=1000 sglang_cases=1000 ;;
 pinned)
-	replays=100 vllm_cases=40 sglang_cases=20 VLLM=${VLLM:-0.36.0} SGLANG=${SGLANG:-1.0.1}
+	replays=100 vllm_cases=40 sglang_cases=20 VLLM=${VLLM:-0.36.0} SGLANG=${SGLANG:-1.0.2}
 	scenarios=([vllm]="cancelled compute" [sglang]=cancelled)
 	;;
 *)

@@ -41,6 +41,7 @@ from tier_workload import random_tiers, random_waves
 
 VERSION = version("sglang")
 OLD = VERSION.startswith("0.")
+BEFORE_1_0_2 = OLD or VERSION in ("1.0.0", "1.0.1")
 MAX_PASSES = 600
 STOP_TOKEN = 2
 VARIABLES = {"waiting_prefix_refresh": "SGLANG_ENABLE_WAITING_PREFIX_REFRESH", "disable_overlap_after_prefill": "SGLANG_DISABLE_OVERLAP_AFTER_PREFILL"}
@@ -134,6 +135,11 @@ class Replay:
     def note(self, key: str, value: Any) -> None:
         self.log[-1].setdefault(key, []).append(value)
 
+    def ratio(self) -> Any:
+        """The new-token ratio."""
+        s = self.scheduler
+        return s.new_token_ratio_tracker.current if BEFORE_1_0_2 else s.decode_token_estimator.new_token_ratio
+
     def pool(self) -> list[int]:
         """Free, evictable and locked tokens. Hybrid models add the free and evictable window tokens or states."""
         tree, pools = self.scheduler.tree_cache, self.scheduler.token_to_kv_pool_allocator
@@ -175,7 +181,7 @@ class Replay:
         line |= {
             "mode": batch.forward_mode.name.lower() if batch else "idle", "full": plan.running_batch.batch_is_full,
             "running": [q.rid for q in plan.running_batch.reqs], "waiting": [q.rid for q in s.waiting_queue],
-            "ratio": s.new_token_ratio_tracker.current, "pool": self.pool(),
+            "ratio": self.ratio(), "pool": self.pool(),
         }  # fmt: skip
         if batch and batch.forward_mode.is_extend():
             line["batch"] = list(zip([q.rid for q in batch.reqs], batch.prefix_lens, batch.extend_lens, strict=True))
@@ -206,7 +212,7 @@ class Replay:
     def idle(self, original: Any) -> None:
         original()
         if self.scheduler.is_fully_idle():
-            self.log[-1]["idle"] = self.scheduler.new_token_ratio_tracker.current
+            self.log[-1]["idle"] = self.ratio()
 
     def retract(self, original: Any, q: Any) -> None:
         self.note("retracted", q.rid)
@@ -222,6 +228,9 @@ class Replay:
 def random_case(model: str, number: int, hybrid: bool) -> Case:
     r = random.Random(number)
     settings = random_settings(r, OLD)
+    ranks_by_cache = settings["schedule_policy"] == "lpm" and settings["enable_priority_scheduling"]
+    if ranks_by_cache and number % 2 and not BEFORE_1_0_2:  # earlier releases refuse this policy with priorities
+        settings["schedule_policy"] = "dfs-weight"
     requests = random_hybrid(r, settings, states=number % 2 == 1) if hybrid else random_requests(r, settings)
     if not hybrid and (slots := draw_adapters(r, number, requests)):
         settings["max_loras"] = slots

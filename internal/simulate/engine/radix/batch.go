@@ -48,18 +48,27 @@ func (b *batch) addEntry(req *request, offset, tokens int) *batchEntry {
 
 // addChunk adds the next n tokens of a sequence to the batch.
 func (b *batch) addChunk(req *request, n int) {
+	if req.lastPass < 0 { // its first chunk ever
+		b.cost.ImageUnpacked += int64(req.ImageTokens)
+	}
+	b.addChunkCost(b.addChunkEntry(req, n))
+}
+
+// addChunkEntry is addChunk for a chunk that may still grow. The caller must pass the entry to addChunkCost afterwards.
+func (b *batch) addChunkEntry(req *request, n int) *batchEntry {
 	entry := b.addEntry(req, req.kvLen, n)
 	entry.isPartial = req.kvLen+n < req.seqLen()
 	b.numPrefills++
 
-	b.cost.AddPrefill(int64(n), int64(req.kvLen))
-	b.cost.AddImages(int64(n), int64(req.kvLen), req.Images, req.ImageTokens, req.InputTokens)
-	if req.lastPass < 0 { // its first chunk ever
-		b.cost.ImageUnpacked += int64(req.ImageTokens)
-	}
-
 	req.kvLen += n
 	req.lastPass = b.startPass
+	return entry
+}
+
+func (b *batch) addChunkCost(entry *batchEntry) {
+	tokens, before := int64(entry.tokens), int64(entry.offset)
+	b.cost.AddPrefill(tokens, before)
+	b.cost.AddImages(tokens, before, entry.Images, entry.ImageTokens, entry.InputTokens)
 }
 
 // extendRun adds the batch's token to the open run of req, or begins a new run with it. A run is a request's tokens of

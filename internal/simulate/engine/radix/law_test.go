@@ -55,7 +55,7 @@ func pickRandom[T any](r *rand.Rand, values ...T) T {
 }
 
 func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
-	rules := pickRandom(r, "sglang", "sglang-0.5", "aisimulate")
+	rules := pickRandom(r, "sglang", "sglang-1.0.1", "sglang-0.5", "aisimulate")
 	if hybrid && rules == "aisimulate" { // it has no second pool
 		rules = "sglang"
 	}

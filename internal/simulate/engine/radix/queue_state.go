@@ -17,6 +17,8 @@ type queueState struct {
 	deprioritized   bool             // it goes last, because another waiting request will compute its first tokens
 	inWindow        bool             // see queueSorter.lpmWindow
 	nextWindowPlace int32            // from 1; 0 if it is not in the next window; see queueSorter.rankNextWindow
+	lastHeadSort    int              // the latest sort that ranked it in the head of a long queue; see queueSorter.rankHead
+	numHeadSorts    int              // such sorts in a row
 	bookmark        kvcache.Bookmark // where the latest refresh ended in the radix tree
 }
 

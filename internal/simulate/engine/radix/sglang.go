@@ -26,6 +26,7 @@ type sglangPlanner struct {
 	lastBatch     []*request // the requests of the previous plan, if it was a prefill
 	batchIsFull   bool       // batch_is_full: no request is admitted until one leaves the decode batch
 	prefillOnly   bool       // no request that has joined the decode batch wants output, so that batch does not run
+	slotDelay     int        // passes for which a queue that fits the free slots has waited for more of them
 
 	hasResult       bool // the current event-loop iteration has a result to process
 	awaitsResult    bool // the current iteration waits for the result before it plans
@@ -42,6 +43,7 @@ type sglangPlanner struct {
 
 func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglangPlanner {
 	sglang := s.SGLang
+	sglang.RefreshWaiting = sglang.RefreshWaiting || version.alwaysRefreshes
 	r.setPool(s.NumGPUBlocks, kvcache.RadixRules{
 		Disabled:      !s.EnablePrefixCaching,
 		Eviction:      evictionByName[sglang.EvictionPolicy],
@@ -49,11 +51,13 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglang
 		TailTokens:    sglang.TLRUThreshold - sglang.TLRUNextPromptEstimate,
 
 		KeepsEarlierStates: version.keepsEarlierStates,
+		KeepsTwoStates:     version.cachesPromptEnd,
 	})
 	r.newTokenRatio = newRatio(s, 1)
 	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
 	addSecondPool(r, s)
 	r.recurrentStates.cachesEachChunk = version.cachesEachChunk
+	r.recurrentStates.cachesPromptEnd = version.cachesPromptEnd
 	r.adapterSlots = lora.NewSlots(lora.Rules{
 		NumSlots:      s.MaxLoRAs,
 		BaseTakesSlot: true,
@@ -224,7 +228,7 @@ func (p *sglangPlanner) mayPrefill() bool {
 	if p.chunkedReq != nil {
 		return true
 	}
-	if p.admissionClosed() {
+	if p.batchIsFull || len(p.waiting) == 0 || p.countSlotDelay() {
 		return false
 	}
 
@@ -237,8 +241,29 @@ func (p *sglangPlanner) admissionClosed() bool {
 	return p.batchIsFull || len(p.waiting) == 0 || p.awaitsFreeSlots()
 }
 
-// awaitsFreeSlots reports whether min_free_slots_delay holds prefills back.
+// maxSlotDelay is the most passes for which min_free_slots_delay holds back a queue that fits the free slots.
+const maxSlotDelay = 8
+
+// countSlotDelay advances min_free_slots_delay by a pass, and returns true if it holds prefills back in that pass.
+func (p *sglangPlanner) countSlotDelay() bool {
+	awaitsSlots := p.awaitsFreeSlots()
+	if !awaitsSlots && p.lacksFreeSlots() && p.slotDelay < maxSlotDelay {
+		p.slotDelay++
+		return true
+	}
+
+	p.slotDelay = 0
+	return awaitsSlots
+}
+
+// awaitsFreeSlots reports whether min_free_slots_delay holds prefills back until the decode batch or the queue changes.
 func (p *sglangPlanner) awaitsFreeSlots() bool {
+	queueFits := len(p.waiting) <= p.maxRunning-len(p.running)
+	return p.lacksFreeSlots() && !(p.limitsSlotDelay && queueFits)
+}
+
+// lacksFreeSlots reports whether fewer slots are free than min_free_slots_delay asks for.
+func (p *sglangPlanner) lacksFreeSlots() bool {
 	n := len(p.running)
 	return p.minFreeSlots > 1 && n > 0 && p.maxRunning-n < p.minFreeSlots
 }
@@ -262,6 +287,12 @@ func (p *sglangPlanner) wake() {
 
 func (p *sglangPlanner) cacheRequest(req *request, tokens, pass int) {
 	final := req.state != stateReserved // a prompt that has just been received goes on to decode
+
+	// Under overlap, a request that ends with a stop token has run once more, which has computed that token's KV.
+	hasComputedLast := final && tokens == req.seqLen() && req.outputsDone > 0 && !req.cancelled
+	if hasComputedLast && p.dropsLastToken && p.sampler.numDrafts == 0 && !p.recurrentStates.enabled() {
+		tokens--
+	}
 	p.cacheTokens(req, tokens, pass, final)
 }
 

@@ -78,7 +78,7 @@ func (p *sglangPlanner) numStillSkipped() int {
 // skipsWholeQueue reports whether each of the next decode passes tries admission once, and skips every waiting request.
 // Such passes change nothing but the sorter's counts. countHeldSlots must have run.
 func (p *sglangPlanner) skipsWholeQueue() bool {
-	if p.skipped.length == 0 || p.admissionClosed() || p.intervalLeft > 0 {
+	if p.skipped.length == 0 || p.admissionClosed() || p.lacksFreeSlots() || p.intervalLeft > 0 {
 		return false
 	}
 
@@ -97,6 +97,8 @@ func (p *sglangPlanner) passesWithoutAdmission() int {
 	}
 
 	switch {
+	case p.slotDelay > 0 && p.awaitsFreeSlots(): // the next pass resets slotDelay, which a stretch cannot
+		return 0
 	case p.admissionClosed():
 		return unlimited
 	case p.skipsWholeQueue():

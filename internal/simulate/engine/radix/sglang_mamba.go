@@ -14,7 +14,7 @@ type recurrentStates struct {
 	cache      *prefixCache
 	stateRules // zero for a model without such layers
 
-	cachesEachChunk bool // see [versionRules]
+	cachesEachChunk, cachesPromptEnd bool // see [versionRules]
 }
 
 // stateRules says how many states a request holds, and when it saves one.
@@ -141,7 +141,7 @@ func (s *recurrentStates) trackDecodes(req *request, n int) {
 
 // cacheTokens inserts the tokens of req up to its saved state, which without a buffer is its current state. SGLang 0.5
 // does so after each chunk too, but 1.0 only when req has ended (final), at its branching point, or before a hand-off
-// (hybrid_cache_checkpoints_level 2).
+// (hybrid_cache_checkpoints_level 2). From 1.0.2 on, it also does so at the end of the prompt.
 func (s *recurrentStates) cacheTokens(req *request, tokens, pass int, final bool) {
 	saved := req.hybrid.savedPosition
 	if !s.hasBuffer() {
@@ -149,14 +149,23 @@ func (s *recurrentStates) cacheTokens(req *request, tokens, pass int, final bool
 	}
 
 	beforeHandoff := req.Hold && tokens >= req.promptLen
+	endsPrompt := s.cachesPromptEnd && tokens >= req.promptLen && saved <= req.promptLen
 	switch {
 	case final:
 		s.cache.insert(req, max(saved, req.claim.Shared()), pass)
-	case saved > 0 && (s.cachesEachChunk || saved == req.hybrid.branchPoint || beforeHandoff):
+	case saved > 0 && (s.cachesEachChunk || saved == req.hybrid.branchPoint || beforeHandoff || endsPrompt):
 		req.hybrid.savedPosition = 0
-		if s.pool.HoldStates(&req.claim, s.statesPerRequest+1) { // the tree takes one state over, so req needs an extra one
+
+		// The tree takes one state over, so req needs an extra one.
+		if s.reusesState(req, saved) || s.pool.HoldStates(&req.claim, s.statesPerRequest+1) {
 			s.cache.insert(req, saved, pass)
 			s.pool.HoldStates(&req.claim, s.statesPerRequest)
 		}
 	}
+}
+
+// reusesState reports whether req inserts without evicting, because no state is free and the tree has the one at this
+// position already (MambaComponent._reuse_checkpoint of SGLang 1.0.2).
+func (s *recurrentStates) reusesState(req *request, position int) bool {
+	return s.cachesPromptEnd && s.pool.Side().Free() == 0 && s.pool.Resumable(req.claim.Content, position) == position
 }

@@ -43,6 +43,7 @@ type queueSorter struct {
 	isSorted      bool // no request has entered since sortOnce last sorted
 	numRefreshes  int  // calls of refreshPrefixes that were not skipped; every recheckInterval-th takes effect
 	numLongSorts  int  // sorts of a long queue under lpm without a window; see lpmWindow
+	numLPMSorts   int  // all sorts under lpm
 	hasOpenWindow bool // lpm ranks only a window at the front of the queue
 	hasNextWindow bool // the window after that one is chosen; see rankNextWindow
 	inBatch       inBatchPrefixes
@@ -63,7 +64,8 @@ func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue
 // keepsOrder reports whether a sort of a queue would neither move nor look up any request, apart from the periodic
 // checks: refreshPrefixes, and lpmWindow.
 func (s *queueSorter) keepsOrder(queueLen int) bool {
-	isTooLong := s.policy.leavesLongQueue && queueLen > maxSortedQueue && !s.hasOpenWindow
+	ranksHead := s.policy.opensWindows && s.version.ranksLongQueue
+	isTooLong := s.policy.leavesLongQueue && !ranksHead && queueLen > maxSortedQueue && !s.hasOpenWindow
 	followsArrival := s.policy.followsArrival || isTooLong
 	return s.isSorted || (followsArrival && !s.settings.Priorities)
 }
@@ -170,21 +172,39 @@ func (s *queueSorter) matchPrefixes(list []*request) {
 func (s *queueSorter) deprioritizeDuplicates(list []*request) {
 	clear(s.inBatch)
 	for _, req := range list {
-		req.deprioritized = s.inBatch.checkAndAdd(req, inBatchThreshold)
+		n := s.inBatchKeyLen(req)
+		req.deprioritized = n > 0 && s.inBatch.checkAndAdd(req, n)
 	}
 }
 
+// inBatchKeyLen returns how many leading tokens req must share with another request to wait for it, or 0 if it never
+// waits. If the usual number is cached already, SGLang 1.0.2 asks for as many again.
+func (s *queueSorter) inBatchKeyLen(req *request) int {
+	if !s.version.comparesPastHit || req.hitLen != inBatchThreshold {
+		return inBatchThreshold
+	}
+	if n := s.pool.Up(2 * inBatchThreshold); n < req.seqLen() {
+		return n
+	}
+	return 0
+}
+
 // sortLongestPrefix is lpm: the longest cached prefix first. Of a long queue it ranks only the most urgent requests, an
-// open window (see lpmWindow), or none.
+// open window (see lpmWindow), or else the head. Before SGLang 1.0.2, it leaves the head as it is.
 func (s *queueSorter) sortLongestPrefix(queue []*request) int {
 	numRanked := len(queue)     // leading requests that are sorted by their hits
 	numCandidates := len(queue) // leading requests that may be admitted
+	s.numLPMSorts++
 	if s.settings.Priorities {
 		slices.SortFunc(queue, s.byPriority)
 		numRanked = min(numRanked, maxSortedQueue)
 	} else if n := s.lpmWindow(queue); n > 0 {
 		numRanked = n
 		numCandidates = n
+	} else if numRanked > maxSortedQueue && s.version.ranksLongQueue {
+		s.refreshPrefixes(queue[maxSortedQueue:])
+		s.rankHead(queue[:maxSortedQueue])
+		return numCandidates
 	} else if numRanked > maxSortedQueue {
 		numRanked = 0
 	}
@@ -193,6 +213,28 @@ func (s *queueSorter) sortLongestPrefix(queue []*request) int {
 	s.rankByPrefix(queue[:numRanked])
 	orderNextWindow(queue[numRanked:])
 	return numCandidates
+}
+
+// rankHead sorts the head of a long queue by cached prefixes. Requests that have stayed in it for more than
+// maxSortedQueue sorts in a row go first, in their present order.
+func (s *queueSorter) rankHead(head []*request) {
+	var starved []*request
+	for _, req := range head {
+		if req.lastHeadSort != s.numLPMSorts-1 {
+			req.numHeadSorts = 0
+		}
+		req.lastHeadSort = s.numLPMSorts
+		req.numHeadSorts++
+		if req.numHeadSorts > maxSortedQueue {
+			starved = append(starved, req)
+		}
+	}
+
+	s.rankByPrefix(head)
+	if len(starved) > 0 {
+		others := slices.DeleteFunc(head, func(req *request) bool { return req.numHeadSorts > maxSortedQueue })
+		copy(head, append(starved, others...))
+	}
 }
 
 // rankByPrefix sorts requests by their cached prefixes, the longest first.
@@ -220,6 +262,10 @@ func (s *queueSorter) sortDFSWeight(queue []*request) int {
 
 	for i, from := range s.pool.HeaviestFirst(tips) {
 		queue[i] = unsorted[from]
+	}
+
+	if s.settings.Priorities {
+		slices.SortStableFunc(queue, func(a, b *request) int { return cmp.Compare(s.priority(a), s.priority(b)) })
 	}
 	return len(queue)
 }

@@ -29,6 +29,11 @@ type prefillAdder struct {
 	victims              []*request
 	completions          []completion // see fitsUncached
 	numSkipped           int          // waiting requests whose adapter has no slot
+
+	lockedWindows  int  // window tokens that the hit of the request under admission has taken from the evictable ones
+	committedRoom  int  // free tokens that the chunks so far need; see evictFor
+	evictionFailed bool // evictFor has found less than it looked for, and does not try again
+	shared         sharedChunk
 }
 
 // planPrefill builds a prefill batch: the unfinished prompt first, then waiting requests in
@@ -61,6 +66,9 @@ func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 	}
 
 	numSeen := adder.addWaiting(numCandidates)
+	if adder.shared.req != nil {
+		adder.growSharedChunk()
+	}
 
 	// Requests that were admitted or began to load leave the queue, and the victims of priority preemption enter it.
 	stillWaits := func(req *request) bool { return req.state == stateWaiting }
@@ -106,7 +114,12 @@ func (p *sglangPlanner) expectedOutput(req *request) float64 {
 }
 
 // reservedOutput returns the output tokens reserved for a request in the pass that admits it.
-func (p *sglangPlanner) reservedOutput(req *request) int { return min(req.maxNewTokens, p.outputClip) }
+func (p *sglangPlanner) reservedOutput(req *request) int {
+	if p.reservesOutputsLeft {
+		return min(max(req.outputsLeft(), 0), p.outputClip)
+	}
+	return min(req.maxNewTokens, p.outputClip)
+}
 
 // availableAfterOutputs returns the tokens that stay available if all requests generate what is expected of them
 // (PrefillAdder.rem_total_tokens).
@@ -127,7 +140,15 @@ func (a *prefillAdder) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLe
 // the chunk was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
 func (a *prefillAdder) addChunk(req *request, n int, isCut bool) {
 	a.batch.addChunk(req, n)
-	n = a.pool.Up(n)
+	a.chargeChunk(req, n, isCut)
+}
+
+// chunkCharge is what a chunk takes from the budgets of a [prefillAdder].
+type chunkCharge struct{ tokens, reservedTokens, reservedWindows int }
+
+// chargeChunk charges the latest n tokens of req to the budgets, as [prefillAdder.addChunk] describes.
+func (a *prefillAdder) chargeChunk(req *request, n int, isCut bool) chunkCharge {
+	rounded := a.pool.Up(n)
 	output := a.reservedOutput(req)
 	if req.kvLen < req.seqLen() { // the prompt stays unfinished, so its output is not reserved yet
 		a.chunkedReq = req
@@ -135,23 +156,64 @@ func (a *prefillAdder) addChunk(req *request, n int, isCut bool) {
 		output = 0
 	}
 
-	a.reservedTokens += float64(n + a.pageSize + output)
-	a.reservedWindows += a.slidingWindows.tokensNeeded(n, output, a.chunkLeft)
+	charge := chunkCharge{
+		tokens:          n,
+		reservedTokens:  rounded + a.pageSize + output,
+		reservedWindows: a.slidingWindows.tokensNeeded(rounded, output, a.chunkLeft),
+	}
 	if rest := req.seqLen() - req.kvLen; isCut && rest > 0 {
-		a.reservedTokens += float64(a.pool.Up(rest) + a.reservedOutput(req))
-		a.reservedWindows += a.slidingWindows.tokensNeeded(rest, a.reservedOutput(req), a.chunkLeft)
+		charge.reservedTokens += a.pool.Up(rest) + a.reservedOutput(req)
+		charge.reservedWindows += a.slidingWindows.tokensNeeded(rest, a.reservedOutput(req), a.chunkLeft)
 	}
 
-	a.passTokens += n + a.pageSize
-	a.inputLeft -= n
-	a.chunkLeft -= n
+	a.applyCharge(charge, 1)
+	return charge
+}
+
+// applyCharge takes a charge from the budgets if sign is 1, and gives it back if sign is -1.
+func (a *prefillAdder) applyCharge(charge chunkCharge, sign int) {
+	rounded := a.pool.Up(charge.tokens)
+	a.reservedTokens += float64(sign * charge.reservedTokens)
+	a.reservedWindows += sign * charge.reservedWindows
+	a.committedRoom += sign * (charge.tokens + a.pageSize)
+	a.passTokens += sign * (rounded + a.pageSize)
+	a.inputLeft -= sign * rounded
+	a.chunkLeft -= sign * rounded
+}
+
+// evictFor evicts for a chunk of n tokens, and returns how many tokens of it have free pages. So that one eviction
+// serves the whole batch, it also makes room for the rest of the budget and for four spare pages.
+//
+// Before SGLang 1.0.2, and for hybrid models, only [sglangPlanner.allocatePrefill] evicts.
+func (a *prefillAdder) evictFor(n int) int {
+	if !a.evictsAtAdmission || a.pool.Disabled || a.pool.Side() != nil {
+		return n
+	}
+
+	otherRoom := a.committedRoom + a.pageSize
+	if a.pool.Free() < otherRoom+n && !a.evictionFailed {
+		budget := a.chunkLeft
+		if a.chunkSize == unlimited {
+			budget = a.inputLeft
+		}
+		a.evictionFailed = !a.pool.MakeRoom(otherRoom + max(n, budget) + 4*a.pageSize)
+	}
+
+	if room := a.pool.Free() - otherRoom; room < n {
+		return a.pool.Down(max(0, room))
+	}
+	return n
 }
 
 // addChunked adds the next chunk of the unfinished prompt, unless it has to wait
 // (PrefillAdder.add_chunked_req).
 func (a *prefillAdder) addChunked() bool {
+	if a.sharesChunkBudget {
+		return a.resumeChunked()
+	}
+
 	req := a.chunkedReq
-	limit := min(a.chunkLeft, int(a.availableAfterOutputs()), a.windowTokensLeft()-a.pageSize)
+	limit := a.chunkRoom()
 	if limit <= 0 {
 		if a.parksChunk || a.chunkLeft <= 0 { // SGLang 1.0 lets the prompt wait for memory
 			return false
@@ -171,6 +233,17 @@ func (a *prefillAdder) addChunked() bool {
 	return true
 }
 
+// chunkRoom returns the most tokens that the budget and the memory leave for the unfinished prompt.
+func (a *prefillAdder) chunkRoom() int {
+	return min(a.chunkLeft, int(a.availableAfterOutputs()), a.windowTokensLeft()-a.pageSize)
+}
+
+// overtakes reports whether a waiting request ranks before the unfinished prompt under shortest-prefill-first.
+func (a *prefillAdder) overtakes(req, chunked *request, chunkedWork float64) bool {
+	order := cmp.Compare(a.sorter.priority(req), a.sorter.priority(chunked))
+	return order < 0 || (order == 0 && a.sorter.agedWork(req, req.uncachedLen()) < chunkedWork)
+}
+
 // budgetForShorter returns how much of the chunk budget the unfinished prompt must leave to waiting requests that rank
 // before it. That happens only under shortest-prefill-first, and the unfinished prompt keeps at least a page.
 func (a *prefillAdder) budgetForShorter() (tokens int) {
@@ -181,10 +254,8 @@ func (a *prefillAdder) budgetForShorter() (tokens int) {
 	chunked := a.chunkedReq
 	chunkedWork := a.sorter.agedWork(chunked, chunked.seqLen()-chunked.kvLen)
 	for _, req := range a.waiting {
-		order := cmp.Compare(a.sorter.priority(req), a.sorter.priority(chunked))
-		goesFirst := order < 0 || (order == 0 && a.sorter.agedWork(req, req.uncachedLen()) < chunkedWork)
 		n := a.pool.Up(req.uncachedLen())
-		if !goesFirst || tokens+n > a.chunkLeft-a.pageSize {
+		if !a.overtakes(req, chunked, chunkedWork) || tokens+n > a.chunkLeft-a.pageSize {
 			break
 		}
 		tokens += n
@@ -202,6 +273,10 @@ func (a *prefillAdder) addOne(req *request) bool {
 		a.skipForAdapter(req)
 		return true
 	}
+	if a.shared.req != nil && !a.mayShareChunk(req) {
+		a.shared.numPassedOver++
+		return a.chunkLeft >= a.pageSize && a.shared.numPassedOver < maxSortedQueue
+	}
 
 	a.batchIsFull = a.batchIsFull || len(a.running)+len(a.batch.entries) >= a.maxRunning
 	if a.batchIsFull && !(a.priorityPreemption && a.preemptFor(req)) {
@@ -213,7 +288,11 @@ func (a *prefillAdder) addOne(req *request) bool {
 	req.hitLen = prefix.Len()
 	req.matchedLen = req.seqLen()
 	pinned := req.claim.Held() > 0 // an earlier load from a lower tier has locked its prefix
+	windowsBefore := a.windowTokensLeft()
 	a.pool.Lock(&req.claim, prefix)
+	if a.countsLockedWindow {
+		a.lockedWindows = max(0, windowsBefore-a.windowTokensLeft())
+	}
 
 	chunkLen := 0
 	isCut := false
@@ -225,6 +304,11 @@ func (a *prefillAdder) addOne(req *request) bool {
 			return a.addOne(req) // again, with the longer hit
 		}
 		chunkLen, isCut = a.firstChunkLen(req, limit)
+	}
+
+	if chunkLen > 0 && a.evictFor(chunkLen) < chunkLen {
+		chunkLen = 0
+		a.batchIsFull = len(a.batch.entries)+len(a.running) > 0
 	}
 
 	if chunkLen <= 0 {
@@ -312,6 +396,9 @@ func (a *prefillAdder) preemptFor(req *request) bool {
 	// lastVictim is the index of the last victim needed. It is -1 if all together are too few, and none is retracted.
 	lastVictim := slices.IndexFunc(victims, func(v *request) bool {
 		need -= a.expectedOutput(v)
+		if a.countsVictimPages && !a.slidingWindows.enabled() {
+			need -= float64(a.pool.Up(v.kvLen) - v.claim.Shared())
+		}
 		return need <= 0
 	})
 

@@ -143,7 +143,7 @@ func (a *prefillAdder) windowLimit(req *request) int {
 	switch need := a.slidingWindows.tokensNeeded(req.seqLen()-req.hitLen, output, a.chunkLeft); {
 	case need < a.windowTokensLeft():
 		return a.chunkLeft
-	case need < a.pool.Side().Size() || a.chunkSize == unlimited:
+	case need < a.pool.Side().Size()-a.lockedWindows || a.chunkSize == unlimited:
 		return 0
 	}
 	return min(a.chunkLeft, a.pool.Down(max(0, a.windowTokensLeft()-a.slidingWindows.tokensNeeded(0, output, 0))))

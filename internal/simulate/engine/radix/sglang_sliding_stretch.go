@@ -11,7 +11,7 @@ func (p *sglangPlanner) slidingStretchLimit(limit int) int {
 		return 0
 	case !p.batchIsFull: // stretchLimit has found admission closed for another reason
 		return limit
-	case len(p.waiting) == 0 || p.awaitsFreeSlots(): // the next pass clears batchIsFull, which a stretch cannot
+	case len(p.waiting) == 0 || p.lacksFreeSlots(): // the next pass clears batchIsFull, which a stretch cannot
 		return 0
 	case !p.retriesAdmission(): // no slot is free until a request ends
 		return limit
@@ -51,7 +51,11 @@ func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 
 	// If even an empty window pool is too small, admission shortens the chunk, which may then fit.
 	lacksWindows := p.slidingWindows.tokensNeeded(req.seqLen()-hit, output, p.chunkSize) >= windowTokens
-	keepsChunk := p.slidingWindows.tokensNeeded(req.seqLen(), output, p.chunkSize) < side.Size()
+	emptyPool := side.Size()
+	if p.countsLockedWindow { // at worst, req locks windows for its whole hit
+		emptyPool -= hit
+	}
+	keepsChunk := p.slidingWindows.tokensNeeded(req.seqLen(), output, p.chunkSize) < emptyPool
 	if lacksWindows && keepsChunk {
 		return limit
 	}

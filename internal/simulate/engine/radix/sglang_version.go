@@ -1,7 +1,7 @@
 package radix
 
 // versionRules holds the differences between SGLang releases, as one field for each. The names in parentheses are where
-// SGLang 1.0.1 has the rule.
+// SGLang has the rule, in 1.0.1 unless a comment names another release.
 type versionRules struct {
 	// The prompt must stay inputMargin tokens below the context length and the pool size (validate_input_length). The
 	// prompt plus output must stay outputMargin tokens below them (Scheduler.init_req_max_new_tokens).
@@ -24,12 +24,36 @@ type versionRules struct {
 	// keepsEarlierStates: a new Mamba state leaves the others of its path cached (mamba_max_states_per_path of 0.5.23).
 	keepsEarlierStates bool
 
+	// These rules are new in 1.0.2.
+	evictsAtAdmission   bool // admission evicts for each chunk, and for the rest of the budget (_obtainable_kv_tokens)
+	sharesChunkBudget   bool // see [prefillAdder.resumeChunked] (SchedulePlanner.plan_chunked_req)
+	reservesOutputsLeft bool // a retracted request reserves only the outputs that it has left (admitted_decode)
+	countsVictimPages   bool // priority preemption counts the victims' own pages (_releasable_private_kv_tokens)
+	countsLockedWindow  bool // a hit's window does not count as room for the next chunk (swa_never_fits)
+	limitsSlotDelay     bool // a queue that fits the free slots waits only maxSlotDelay passes (MinFreeSlotsDelayer)
+	ranksLongQueue      bool // lpm ranks the head of a long queue (SchedulePlanner.calc_priority)
+	comparesPastHit     bool // see [queueSorter.inBatchKeyLen] (IN_BATCH_PREFIX_CACHING_DEPRIORITIZE_THRESHOLD)
+	alwaysRefreshes     bool // waiting_prefix_refresh cannot be turned off (_touch_waiting_prefixes)
+	dropsLastToken      bool // the last output is not cached, even if overlap has computed it (drop_inflight_sampled_tail)
+	// cachesPromptEnd: a request with Mamba layers enters the tree when its prompt is complete, and a path keeps two
+	// states (hybrid_cache_checkpoint_policy).
+	cachesPromptEnd bool
+
 	priorityPolicies []string // policies that work with priorities
 	unsupportedKeys  []string // settings that only later rule sets have
 }
 
 var versionByName = map[string]versionRules{
 	"sglang-1.0": {
+		inputMargin:      promptMargin,
+		raisesMaxPrefill: true, idleEndsInterval: true, projectsDecodes: true, parksChunk: true,
+		reservesRest: true, shortestLeads: true, hasLPMWindow: true, ignoresFullDelay: true,
+		evictsAtAdmission: true, sharesChunkBudget: true, reservesOutputsLeft: true, countsVictimPages: true,
+		countsLockedWindow: true, limitsSlotDelay: true, ranksLongQueue: true, comparesPastHit: true,
+		alwaysRefreshes: true, dropsLastToken: true, cachesPromptEnd: true,
+		priorityPolicies: []string{"fcfs", "lof", "lpm", "dfs-weight", "shortest-prefill-first"},
+	},
+	"sglang-1.0.1": {
 		inputMargin:      promptMargin,
 		raisesMaxPrefill: true, idleEndsInterval: true, projectsDecodes: true, parksChunk: true,
 		reservesRest: true, shortestLeads: true, hasLPMWindow: true, ignoresFullDelay: true,
