@@ -53,6 +53,7 @@ func (h *tierHits) sum() int { return h.GPU + h.Host + h.Store }
 func TestTiersHitAsThoseOfTheRealSchedulers(t *testing.T) {
 	for backend, name := range map[string]string{"vllm": "vLLM", "sglang": "SGLang"} {
 		t.Run(backend, func(t *testing.T) {
+			var rules string
 			eachCase(t, func(t *testing.T, dir string, raw json.RawMessage) {
 				var c tierCase
 				if err := json.Unmarshal(raw, &c); err != nil {
@@ -60,20 +61,26 @@ func TestTiersHitAsThoseOfTheRealSchedulers(t *testing.T) {
 				}
 				requests := readLines[waveRequest](t, dir, c.Input)
 
-				got := c.simulateHits(t, backend, requests)
+				got := c.simulateHits(t, backend, rules, requests)
 
 				want := readLines[tierHits](t, dir, c.Expected)
 				c.compareHits(t, backend, requests, got, want)
-			}, func(engine string) bool { return strings.HasPrefix(engine, "cache tiers of "+name) })
+			}, func(engine string) bool {
+				rules = backend
+				if strings.HasSuffix(engine, "SGLang 1.0.1") {
+					rules = "sglang-1.0.1"
+				}
+				return strings.HasPrefix(engine, "cache tiers of "+name)
+			})
 		})
 	}
 }
 
 // simulateHits returns the cached tokens that Reprise finds for each request.
-func (c *tierCase) simulateHits(t *testing.T, backend string, requests []waveRequest) []tierHits {
+func (c *tierCase) simulateHits(t *testing.T, backend, rules string, requests []waveRequest) []tierHits {
 	set := []string{
 		"engine.backend=" + backend, fmt.Sprint("engine.block_size=", c.Config.BlockSize), fmt.Sprint("engine.num_gpu_blocks=", c.Config.Blocks),
-		"engine.max_num_seqs=16", "engine.kv_cache_bytes_per_token=1000",
+		"engine.rules=" + rules, "engine.max_num_seqs=16", "engine.kv_cache_bytes_per_token=1000",
 		fmt.Sprint("cluster.cache.l1_blocks=", c.Config.HostBlocks), "cluster.cache.l1_write=" + c.Config.Write,
 	}
 	if backend == "vllm" {

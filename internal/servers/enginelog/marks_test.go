@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// places counts the strings with each mark in the sources of vLLM 0.36 and SGLang 1.0.1. If a count changes, read
+// places counts the strings with each mark in the sources of vLLM 0.36 and SGLang 1.0.2. If a count changes, read
 // those places: the reader may have lost a message, or take another one for it. Unlisted marks are those of older
 // versions and of libraries.
 var places = map[string]map[string]int{
@@ -25,9 +25,9 @@ var places = map[string]map[string]int{
 		"API server: shutdown triggered": 1, "EngineCore: trigger received signal": 1, "Shutting down": 3,
 	},
 	SGLang: {
-		"Decode batch": 2, "Prefill batch": 1, "Received request ": 1, "Receive: obj=": 1, "server_args=": 2, "max_total_num_tokens=": 3,
-		"Not enough memory": 1, "Not enough GPU memory": 1, "leave no GPU memory for the KV cache": 1,
-		"out of memory. Try to lower your batch size": 2, "out of memory": 5,
+		"Decode batch": 2, "Prefill batch": 1, "Received request ": 1, "Receive: obj=": 1, "server_args=": 3, "max_total_num_tokens=": 3,
+		"Not enough memory": 2, "Not enough GPU memory": 1, "leave no GPU memory for the KV cache": 1,
+		"out of memory. Try to lower your batch size": 2, "out of memory": 7,
 		"hit an exception": 6, "watchdog timeout": 3, "SIGTERM received": 5, "Shutting down": 2,
 	},
 }

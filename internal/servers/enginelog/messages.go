@@ -21,7 +21,7 @@ const vllmPeriodic, sglangPeriodic = "Avg prompt throughput: ", "Decode batch"
 // An engine logs either all of its arguments, or only those that differ from their defaults.
 const withDefaults, withoutDefaults = true, false
 
-// messageKinds lists the messages of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
+// messageKinds lists the messages of vLLM up to 0.36 and of SGLang up to 1.0.2, the frequent ones first.
 var messageKinds = []messageKind{
 	{`"POST /`, (*logReader).readAccess},
 	{sglangPeriodic, (*logReader).readDecodeBatch},

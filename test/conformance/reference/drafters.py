@@ -211,6 +211,9 @@ def sglang_resolver() -> Resolver:
     option_names = {name for command in sglang_commands() for name in command.drafter.options}
     write_checkpoints()
 
+    # From 1.0.2 on, the hook asks the platform, which allows no drafter on a machine without a GPU.
+    import_module("sglang.srt.platforms").current_platform.supports_speculative_algorithm = lambda _: True
+
     def resolve(arguments: list[str]) -> tuple[Drafter, int | None]:
         # Earlier hooks would fill these in on a machine with a GPU.
         parsed = parser.parse_args([*arguments, "--device", "cuda", "--attention-backend", "triton", "--page-size", "1"])
@@ -264,7 +267,7 @@ def refusal_faults(program: str, resolve: Resolver) -> list[str]:
     for subset in itertools.chain.from_iterable(itertools.combinations(numbers, n) for n in range(4)):
         arguments = ["--model-path", QWEN_WITH_MTP, "--speculative-algorithm", "NEXTN", *subset]
         crashes = True
-        with contextlib.suppress(TypeError, AssertionError):
+        with contextlib.suppress(TypeError, AssertionError, ValueError):
             resolve(arguments)
             crashes = False
 

@@ -47,7 +47,7 @@ class Server(Pod):
         self.front._dispatch_to_scheduler = self.inbox.append
         type(s.request_receiver).recv_requests = self.receive
         type(s.ipc_channels.send_to_tokenizer).send_output = self.send
-        s.model_worker.forward_batch_generation = self.forward
+        s.tp_worker.forward_batch_generation = self.forward
         wrap(s, "process_batch_result", self.result)
         wrap(s, "on_idle", self.idle)
         self.listen("sglang")

@@ -108,7 +108,7 @@ class Replay:
         self.outputs: dict[str, list[int]] = {}
         type(s.request_receiver).recv_requests = self.receive
         type(s.ipc_channels.send_to_tokenizer).send_output = self.send
-        s.model_worker.forward_batch_generation = self.forward
+        s.tp_worker.forward_batch_generation = self.forward
         wrap(s, "get_next_batch_to_run", self.plan)
         wrap(s, "process_batch_result", self.result)
         wrap(s, "on_idle", self.idle)

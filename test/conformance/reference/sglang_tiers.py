@@ -79,7 +79,7 @@ class Waves:
     def __init__(self, s: Any, requests: list[Case]) -> None:
         self.scheduler, self.waves, self.sent = s, waves(requests), time.monotonic()
         self.hits: dict[str, Case] = {}
-        wrap(s.model_worker, "forward_batch_generation", self.forward)
+        wrap(s.tp_worker, "forward_batch_generation", self.forward)
 
     def due(self) -> list[Case] | None:
         """The requests to send now; None after the last has ended."""

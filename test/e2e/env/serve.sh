@@ -58,7 +58,7 @@ sglang)
 	exec "$folder/sglang/bin/python" "$here/sglang/launch.py" \
 		--model-path "$folder/models/$model" --served-model-name tiny --host 127.0.0.1 --port "$port" \
 		--device cpu --dtype float32 --attention-backend torch_native --sampling-backend pytorch --grammar-backend none \
-		--context-length 512 --max-total-tokens 1024 --chunked-prefill-size 128 --enable-mixed-chunk --max-running-requests 8 \
+		--context-length 512 --max-total-tokens 1024 --chunked-prefill-size 128 --enable-mixed-chunk --disable-shared-experts-fusion --max-running-requests 8 \
 		--schedule-conservativeness 0.1 --skip-server-warmup --sleep-on-idle \
 		--enable-return-routed-experts --enable-metrics --enable-cache-report
 	;;
