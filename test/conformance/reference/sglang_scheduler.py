@@ -69,6 +69,8 @@ def hybrid_model(dense: str, window: int, state_chunk: int) -> str:
         # SGLang tracks states only on GPUs. The scheduler's part of that needs no kernel.
         wrap(import_module("sglang.srt.arg_groups.mamba_hook"), "_platform_supports_mamba_cache_extra_buffer", lambda _: True)
         wrap(torch.Tensor, "pin_memory", lambda _, tensor: tensor)
+        if not BEFORE_1_0_2:  # on x86, SGLang would choose kernels that track no states
+            wrap(import_module("sglang.srt.arg_groups.platform_hook"), "is_host_cpu_arm64", lambda _: True)
     folder = Path(tempfile.mkdtemp())
     (folder / "config.json").write_text(json.dumps(config))
     return str(folder)
