@@ -110,7 +110,7 @@ func (p *aisimulatePlanner) allocateChunk(req *request, start, n int, fx *engine
 
 // loadAndWait starts a load, if there is something to load. The request leaves the queue until [Rank.Loaded].
 func (p *aisimulatePlanner) loadAndWait(req *request, fx *engine.Effects) bool {
-	if p.reserveLoad(req, fx) == 0 {
+	if p.reserveLoad(req, nil, fx) == 0 {
 		return false
 	}
 	p.awaitLoad(req)

@@ -298,6 +298,9 @@ func (p *sglangPlanner) cacheRequest(req *request, tokens, pass int) {
 
 func (p *sglangPlanner) afterPrefill(req *request, tokens, pass int) {
 	p.cacheTokens(req, tokens, pass, false)
+	if p.retiresAfterPrefill && p.pool.Disabled && p.slidingWindows.enabled() {
+		p.slidingWindows.retire(req, req.seqLen()-1, 1)
+	}
 }
 
 func (p *sglangPlanner) stretchLimit(limit int) int {

@@ -23,7 +23,7 @@ func (a *prefillAdder) loadBack(req *request) loadResult {
 		return loadedInPass
 	}
 
-	loadEnd := a.reserveLoad(req, a.fx)
+	loadEnd := a.reserveLoad(req, func(loadEnd int) { a.evictForLoad(req, loadEnd) }, a.fx)
 	if loadEnd == 0 {
 		return nothingToLoad
 	}
@@ -60,4 +60,12 @@ func (a *prefillAdder) restoreHistory(req *request) bool {
 type inPassLoader interface {
 	// LoadInPass makes the pass that is being scheduled load what Find has just found, if it can.
 	LoadInPass() bool
+}
+
+// evictForLoad is [prefillAdder.evictFor] for the pages of a load together with the chunk that follows them.
+func (a *prefillAdder) evictForLoad(req *request, loadEnd int) {
+	loadTokens := loadEnd - req.claim.Shared()
+	a.committedRoom += loadTokens
+	a.evictFor(min(req.seqLen()-loadEnd, a.chunkLeft))
+	a.committedRoom -= loadTokens
 }

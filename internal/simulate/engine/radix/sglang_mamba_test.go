@@ -22,8 +22,11 @@ func TestOnlySGLang05KeepsTheStatesOfAPromptsChunks(t *testing.T) {
 		{rules: "sglang-0.5", disablesOverlap: true, sharedTokens: 60, hitTokens: 48},
 		{rules: "sglang-0.5", sharedTokens: 100, hitTokens: 96},
 		{rules: "sglang-0.5", sharedTokens: 60, hitTokens: 48},
-		{rules: "sglang-1.0", disablesOverlap: true, sharedTokens: 100, hitTokens: 0},
-		{rules: "sglang-1.0", sharedTokens: 100, hitTokens: 0},
+		{rules: "sglang-1.0.1", disablesOverlap: true, sharedTokens: 100, hitTokens: 0},
+		{rules: "sglang-1.0.1", sharedTokens: 100, hitTokens: 0},
+		{rules: "sglang-1.0", disablesOverlap: true, sharedTokens: 100, hitTokens: 100},
+		{rules: "sglang-1.0", sharedTokens: 100, hitTokens: 96},
+		{rules: "sglang-1.0", sharedTokens: 60, hitTokens: 0},
 	} {
 		recorder := newPassRecorder(t, func(s *engine.Settings) {
 			s.Rules = c.rules

@@ -30,6 +30,7 @@ type versionRules struct {
 	reservesOutputsLeft bool // a retracted request reserves only the outputs that it has left (admitted_decode)
 	countsVictimPages   bool // priority preemption counts the victims' own pages (_releasable_private_kv_tokens)
 	countsLockedWindow  bool // a hit's window does not count as room for the next chunk (swa_never_fits)
+	retiresAfterPrefill bool // without a cache, old windows are freed when the prompt is complete (_retire_swa_after_prefill)
 	limitsSlotDelay     bool // a queue that fits the free slots waits only maxSlotDelay passes (MinFreeSlotsDelayer)
 	ranksLongQueue      bool // lpm ranks the head of a long queue (SchedulePlanner.calc_priority)
 	comparesPastHit     bool // see [queueSorter.inBatchKeyLen] (IN_BATCH_PREFIX_CACHING_DEPRIORITIZE_THRESHOLD)
@@ -50,7 +51,7 @@ var versionByName = map[string]versionRules{
 		reservesRest: true, shortestLeads: true, hasLPMWindow: true, ignoresFullDelay: true,
 		evictsAtAdmission: true, sharesChunkBudget: true, reservesOutputsLeft: true, countsVictimPages: true,
 		countsLockedWindow: true, limitsSlotDelay: true, ranksLongQueue: true, comparesPastHit: true,
-		alwaysRefreshes: true, dropsLastToken: true, cachesPromptEnd: true,
+		alwaysRefreshes: true, dropsLastToken: true, cachesPromptEnd: true, retiresAfterPrefill: true,
 		priorityPolicies: []string{"fcfs", "lof", "lpm", "dfs-weight", "shortest-prefill-first"},
 	},
 	"sglang-1.0.1": {

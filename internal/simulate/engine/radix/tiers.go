@@ -36,8 +36,8 @@ func (r *Rank) Look(fx *engine.Effects) { r.cache.flush(fx) }
 const statesPerLoad = 1
 
 // reserveLoad allocates the pages that the lower tiers have after an admissible request's locked prefix.
-// It returns their end in tokens, or 0 if there is nothing to load.
-func (r *Rank) reserveLoad(req *request, fx *engine.Effects) (loadEnd int) {
+// It returns their end in tokens, or 0 if there is nothing to load. beforeAllocating, unless nil, gets that end first.
+func (r *Rank) reserveLoad(req *request, beforeAllocating func(loadEnd int), fx *engine.Effects) (loadEnd int) {
 	hasTiers := r.cache.reportsEvents && r.lowerTiers != nil
 	if !hasTiers || req.hasLoaded {
 		return 0
@@ -59,6 +59,9 @@ func (r *Rank) reserveLoad(req *request, fx *engine.Effects) (loadEnd int) {
 		return 0
 	}
 
+	if beforeAllocating != nil {
+		beforeAllocating(loadEnd)
+	}
 	if !r.allocateReceived(req, loadEnd, statesPerLoad) {
 		r.pool.Shrink(&req.claim) // give back whatever was allocated
 		return 0
