@@ -14,6 +14,9 @@ func TestStretchesPastSkippedRequestsStopAtEachRecheck(t *testing.T) {
 		s := engine.Defaults()
 		s.Backend, s.MaxLoRAs = "sglang", 1
 		s.SGLang.SchedulePolicy = policy
+		if policy == "lpm" { // later releases rank the head of a long queue in every pass
+			s.Rules = "sglang-1.0.1"
+		}
 		if err := Resolve(&s); err != nil {
 			t.Fatal(err)
 		}
