@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/simulate/cluster"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 	"github.com/reprise-sim/reprise/internal/simulate/engine"
+	"github.com/reprise-sim/reprise/internal/simulate/engine/radix"
 )
 
 // HostBlocks returns how many KV blocks the host memory of one rank holds. ranks is the number of ranks that share the
@@ -83,9 +84,11 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 	tiers.KeepsOutputs = p.underSGLang()
 	tiers.KeepsHits = p.UnderVLLM()
 
-	// Under write-back, the host first evicts blocks that the GPU also holds, so the two capacities add up.
+	// Under write-back, the host first evicts blocks that the GPU also holds, so the two capacities add up. The room
+	// that the engine keeps free on the GPU holds nothing.
 	if cache.Host() && cache.WritesBack() {
-		tiers.DeviceBlocks = deviceBlocks(&p.Engine)
+		freeBlocks := radix.MeanTokensFreedAhead(&p.Engine) / p.Engine.BlockSize
+		tiers.DeviceBlocks = max(0, deviceBlocks(&p.Engine)-freeBlocks)
 		tiers.HostBlocks = min(tiers.HostBlocks+tiers.DeviceBlocks, math.MaxInt32)
 	}
 	if resumeBytes > 0 {

@@ -97,6 +97,21 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 	expect.Near(t, "75 % of 64 GB/s", float64(p.cacheSettings(plan).L1GBps), 48)
 }
 
+func TestAWriteBackCacheGainsNothingFromRoomThatSGLangKeepsFree(t *testing.T) {
+	for rules, wantBlocks := range map[string]int{"sglang-1.0": 100 + 192 - 64, "sglang-1.0.1": 100 + 192} {
+		p := fixedLatencyPool(t, 1, underSGLang, func(p *Pool) {
+			p.Engine.Rules = rules
+			p.Engine.BlockSize = 16
+			p.Engine.NumGPUBlocks = 192
+			p.Engine.SGLang.ChunkedPrefillSize = 2048
+		})
+		plan := SingleBucketPlan(p)
+		plan.Cache = cluster.CacheSettings{L1Blocks: 100, L1GBps: 1, L1Write: "back"}
+
+		expect.Same(t, rules, p.tierSettings(plan).HostBlocks, wantBlocks)
+	}
+}
+
 func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 	p := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 30 })
 	plan := SingleBucketPlan(p)
