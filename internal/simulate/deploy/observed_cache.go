@@ -34,11 +34,20 @@ func (o *ObservedCache) IsFarOff() bool {
 	return math.Abs(o.CacheBytes-o.EstimatedBytes) > max(UsualErrorBytes, 0.15*min(o.CacheBytes, o.EstimatedBytes))
 }
 
+// memoryRulesOf returns one name for the rule sets that estimate the cache alike, so that an observed cache holds for
+// all of them. Corrections that were fitted to SGLang 1.0.1 may have either name.
+func memoryRulesOf(rules string) string {
+	if rules == "sglang-1.0.1" {
+		return "sglang-1.0"
+	}
+	return rules
+}
+
 func (d *Deployment) cacheOwner() string {
 	sharded := d.Sharded
 	owner := fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts",
 		sharded.Model.Name, d.GPUName(), sharded.Layout, sharded.Weights, sharded.Cache.Name,
-		d.Server().Rules, d.Server().Draft.Tokens)
+		memoryRulesOf(d.Server().Rules), d.Server().Draft.Tokens)
 	if d.Engine.MaxLoRAs > 0 { // an estimate without slots differs from the reported cache by their size too
 		owner += ", LoRA"
 	}
@@ -104,7 +113,7 @@ func (d *Deployment) ObservedCache() *ObservedCache {
 	if fitted == nil || fitted.Server == nil || fitted.Server.CacheBytes <= 0 {
 		return nil
 	}
-	if !d.Correction().Measured() || fitted.Card.Deployment.Rules != d.Server().Rules {
+	if !d.Correction().Measured() || memoryRulesOf(fitted.Card.Deployment.Rules) != memoryRulesOf(d.Server().Rules) {
 		return nil
 	}
 

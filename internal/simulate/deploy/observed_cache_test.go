@@ -29,3 +29,15 @@ func TestAStoredCacheMayNameItsModelAfterASnapshot(t *testing.T) {
 		expect.Equal(t, owner, d.ObservedCache() != nil, applies)
 	}
 }
+
+func TestAnObservedCacheHoldsForAllReleasesOfSGLang1(t *testing.T) {
+	measured := resolveForUse(t, "sglang h100 llama-3.1-8b 1 rules=sglang-1.0", standaloneUse)
+	observed := measured.Observe("server.log", measured.Memory.Blocks, true)
+
+	for rules, applies := range map[string]bool{"sglang-1.0": true, "sglang-1.0.1": true, "sglang-0.5": false} {
+		d := resolveForUse(t, "sglang h100 llama-3.1-8b 1 rules="+rules, standaloneUse)
+		d.Facts.Cache = observed
+
+		expect.Equal(t, rules, d.ObservedCache() != nil, applies)
+	}
+}
