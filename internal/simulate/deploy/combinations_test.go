@@ -45,6 +45,8 @@ func resolveForUse(t *testing.T, what string, use deploy.Use) deploy.Deployment 
 				s.VLLM.MaxNumScheduledTokens = &n
 			case "rules":
 				s.Rules = value
+			case "text":
+				s.latency.TextOnly = true
 			case "uncached":
 				s.EnablePrefixCaching = false
 			default:
@@ -110,6 +112,17 @@ func TestServersRefuseWhatTheirEnginesDoNotCombine(t *testing.T) {
 		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", standaloneUse, "_DeepEPDispatcherImplBase"},
 		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", prefillUse, ""},
 		{"sglang h200 deepseek-v3 1 dp=16 drafts=dspark", standaloneUse, "_handle_dspark"},
+
+		{"sglang b300 step-5-preview 4 drafts=mtp", standaloneUse, ""},
+		{"sglang b300 step-5-preview 4 drafts=mtp rules=sglang-1.0.1", standaloneUse, "the model's overrides"},
+		{"sglang b300 step-5-preview 4 drafts=ngram", standaloneUse, "the model's overrides"},
+		{"sglang b300 step-5-preview 4 cache=fp8", standaloneUse, ""},
+		{"sglang b300 step-5-preview 4 cache=fp8 rules=sglang-1.0.1", standaloneUse, "_validate_features"},
+		{"sglang b200 hy4-fp8 8 cache=fp8", standaloneUse, ""},
+		{"sglang h200 hy4-fp8 8 cache=fp8", standaloneUse, "_reject_unsupported_sink_fp8_kv"},
+		{"sglang b200 hy4-fp8 8 cache=fp8 rules=sglang-1.0.1", standaloneUse, "_dsa_kv_cache_dtype_default"},
+		{"sglang b200 qwen3.8-flash-next 4 text", standaloneUse, ""},
+		{"sglang b200 qwen3.8-flash-next 4 text rules=sglang-1.0.1", standaloneUse, "handle_language_model_only"},
 	} {
 		d := resolveForUse(t, c.what, c.use)
 		checkRefusal(t, fmt.Sprint(c.what, c.use), d.Refusals(), c.want)
