@@ -92,3 +92,25 @@ func TestAReportedVersionReplacesThatOfKServesPreset(t *testing.T) {
 		expect.Equal(t, "names the guess", strings.Contains(cautions, "0.26"), !c.caches)
 	}
 }
+
+func TestAVersionOfSGLangGetsItsRules(t *testing.T) {
+	for _, c := range []struct {
+		version, rules string
+		exact          bool
+	}{
+		{"0.5.23", "sglang-0.5", true},
+		{"1.0.0", "sglang-1.0.1", true},
+		{"1.0.1", "sglang-1.0.1", true},
+		{"1.0.1.post1", "sglang-1.0.1", true},
+		{"1.0.2", "sglang-1.0", true},
+		{"1.0.2.post1", "sglang-1.0", true},
+		{"1.0.10", "sglang-1.0", true},
+		{"1.0", "sglang-1.0", true},
+		{"1.1", "sglang-1.0", false},
+	} {
+		rules, exact := rulesFor("sglang", c.version)
+
+		expect.Equal(t, c.version, rules, c.rules)
+		expect.Equal(t, c.version+" is exact", exact, c.exact)
+	}
+}
