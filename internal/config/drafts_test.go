@@ -145,15 +145,20 @@ func TestAStudyMayTryFewerDraftsThanThereAreRates(t *testing.T) {
 
 const eagle3OnSGLang = "sglang serve --model-path Qwen/Qwen3-8B --speculative-algorithm EAGLE3 --speculative-draft-model-path org/d"
 
-// SGLang's hook for drafts sets 48 requests, except for DeepSeek V4, which has 256. Without drafts, Reprise gives it
-// 2,048 on a GPU, and vLLM has 1,024 on an H200.
+// SGLang's hook for drafts sets 48 to 128 requests, except for DeepSeek V4, which has 256. Without drafts, Reprise gives
+// it 2,048 on a GPU, and vLLM has 1,024 on an H200.
 func TestSGLangsLimitLastsOnlyAsLongAsItsDrafts(t *testing.T) {
 	const gpu, noDrafts = "latency.gpu=h200-sxm ", tunable.DraftTokens + "=0"
 	for _, c := range []struct {
 		command, set string
 		want         int
 	}{
-		{command: eagle3OnSGLang, set: gpu, want: 48},
+		{command: eagle3OnSGLang, set: gpu, want: 128},
+		{command: eagle3OnSGLang, set: gpu + tunable.DraftTokens + "=5", want: 80},
+		{command: eagle3OnSGLang, set: gpu + tunable.DraftTokens + "=15", want: 48},
+		{command: eagle3OnSGLang + " --cuda-graph-max-bs 64", set: gpu, want: 64},
+		{command: eagle3OnSGLang, set: gpu + "engine.rules=sglang-1.0.1", want: 48},
+		{command: eagle3OnSGLang, set: "latency.gpu=l40s", want: 48},
 		{command: eagle3OnSGLang, want: 48},
 		{command: eagle3OnSGLang, set: gpu + noDrafts, want: 2048},
 		{command: eagle3OnSGLang, set: gpu + "engine.backend=vllm", want: 1024},

@@ -10,7 +10,7 @@ import (
 
 const chainOfDrafts = " --speculative-algorithm EAGLE --speculative-num-steps 3 --speculative-eagle-topk 1"
 
-// The flags are those that the model's hook in SGLang 1.0.1 sets.
+// The flags are those that the model's hook in SGLang 1.0.2 sets.
 func TestAModelsDefaultEqualsItsFlagAndYieldsToAnother(t *testing.T) {
 	for name, c := range map[string]struct{ gpu, server, sameFlags, otherFlags string }{
 		"a model's limit on requests": {
@@ -23,7 +23,7 @@ func TestAModelsDefaultEqualsItsFlagAndYieldsToAnother(t *testing.T) {
 		},
 		"the usual limit with drafts": {
 			gpu: "b200", server: "deepseek-v3 --tp 8" + chainOfDrafts,
-			sameFlags: "--max-running-requests 48",
+			sameFlags: "--max-running-requests 128",
 		},
 		"decodes between prefills on Hopper": {
 			gpu: "h200", server: "qwen3-vl-8b",

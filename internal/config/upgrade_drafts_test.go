@@ -33,7 +33,8 @@ func TestAnOldRunLosesOnlyALimitThatItsDraftsBrought(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "run.json")
 		text := fmt.Sprintf(`{"schema": "reprise.run", "version": 1, "derived": [], "server_command": %s, "config": {
 			"latency": {"gpu": "h200-sxm", "model_name": "qwen3-8b"},
-			"engine": {"backend": "sglang", "max_num_seqs": 48, "speculative": {"method": "eagle", "num_speculative_tokens": 3}}}}`,
+			"engine": {"backend": "sglang", "rules": "sglang-1.0.1", "max_num_seqs": 48,
+				"speculative": {"method": "eagle", "num_speculative_tokens": 3}}}}`,
 			c.record)
 		expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
 

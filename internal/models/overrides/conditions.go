@@ -70,7 +70,8 @@ func hasDrafts(s *Server) bool      { return s.HasDrafts }
 func hasHostCache(s *Server) bool   { return s.HasHostCache }
 func takesImages(s *Server) bool    { return s.Model.Vision.Hidden > 0 }
 func hasKimiEncoder(s *Server) bool { return s.Model.Vision.Family == "kimi_k25" }
-func onLargeHopper(s *Server) bool  { return s.GPU.Generation == "hopper" && s.GPU.Memory >= 60<<30 }
+func onLargeGPU(s *Server) bool     { return s.GPU.Memory >= 60<<30 }
+func onLargeHopper(s *Server) bool  { return s.GPU.Generation == "hopper" && onLargeGPU(s) }
 
 // since holds from a release on. An older rule set also stands for the releases before its own, so it proves nothing.
 func since(release ...int) condition {

@@ -29,6 +29,7 @@ type Defaults struct {
 	// The scheduler.
 	MaxRunning            int  // requests, over all data-parallel ranks
 	DraftsLimitRunning    bool // speculative decoding is the cause of MaxRunning
+	RaisesDraftLimit      bool // MaxRunning is only the floor of a limit that depends on the number of drafts
 	MinTokenBudget        int  // the largest image or video, if it cannot be split over passes
 	PrefillDecodeInterval int
 	NoOverlapWithCaching  bool // the prefix cache turns overlap scheduling off
@@ -74,6 +75,10 @@ func For(s Server) (defaults Defaults) {
 	}
 	return defaults
 }
+
+// HasFixedDraftLimit reports whether a version of SGLang is known to run the same number of requests with drafts on
+// every GPU.
+func HasFixedDraftLimit(version string) bool { return upTo(1, 0, 1)(&Server{Version: version}) }
 
 var (
 	unknownModel = &arch.Model{}

@@ -17,7 +17,8 @@ func TestEveryRowHasASourceAndAppliesToAModelOfTheCatalogue(t *testing.T) {
 			gpu := &hardware.GPU{Generation: generation, Memory: 80 << 30}
 			servers = append(servers,
 				Server{Model: model, GPU: gpu},
-				Server{Model: model, GPU: gpu, Version: "0.5.0", HasDrafts: true, HasHostCache: true})
+				Server{Model: model, GPU: gpu, Version: "0.5.0", HasDrafts: true, HasHostCache: true},
+				Server{Model: model, GPU: gpu, HasDrafts: true})
 		}
 	}
 
@@ -59,6 +60,7 @@ func TestOnlyOldVersionsOfSGLangKeepAllChunks(t *testing.T) {
 func TestAHookIsNotClaimedForReleasesBeforeItsFirstKnownOne(t *testing.T) {
 	for server, want := range map[Server]int{
 		{Rules: "sglang-1.0"}:                    22,
+		{Rules: "sglang-1.0.1"}:                  22,
 		{Rules: "sglang-0.5", Version: "0.5.23"}: 22,
 		{Rules: "sglang-0.5", Version: "0.5.22"}: 0,
 		{Rules: "sglang-0.5"}:                    0,

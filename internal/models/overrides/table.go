@@ -53,6 +53,8 @@ var rowsByBackend = map[string][]row{
 	"sglang": {
 		// The scheduler. The hook for drafts leaves the limit of DeepSeek V4 alone.
 		setBy("handle_speculative_decoding", maxRunningWithDrafts(48), hasDrafts, not(isDeepSeekV4)),
+		setBy("_default_speculative_max_running_requests", raiseDraftLimit,
+			hasDrafts, not(isDeepSeekV4), onLargeGPU, since(1, 0, 2)),
 		setBy("apply_deepseek_v4_defaults", maxRunning(256), isDeepSeekV4),
 		setBy("_qwen3vl_hopper_serving_overrides", tuneForImages, typeIn("qwen3_vl*"), onLargeHopper, since(0, 5, 23)),
 		setBy("_mamba_radix_cache_resolution", noOverlapWithCaching, isTextLFM2),
@@ -167,6 +169,7 @@ func noOverlapWithCaching(d *Defaults) { d.NoOverlapWithCaching = true }
 func noPrefixCache(d *Defaults)        { d.NoPrefixCache = true }
 func noPromptGraphs(d *Defaults)       { d.NoPromptGraphs = true }
 func noWindowPool(d *Defaults)         { d.NoWindowPool = true }
+func raiseDraftLimit(d *Defaults)      { d.RaisesDraftLimit = true }
 func unsplitHostCache(d *Defaults)     { d.UnsplitHostCache = true }
 
 func tuneForImages(d *Defaults) {

@@ -148,6 +148,9 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	// Adapt the tier's limits and the block size to this model and deployment.
 	ofModel := modelDefaults(d, deployment.Model, &gpu)
 	choice.Speculative = ofModel.DraftsLimitRunning && explicit.MaxSeqs == 0
+	if ofModel.RaisesDraftLimit {
+		ofModel.MaxRunning = max(ofModel.MaxRunning, raisedDraftLimit(s, d.Draft, deployment, explicit.OnlyPrefills))
+	}
 	if ofModel.MaxRunning > 0 {
 		tier.maxSeqs = max(1, ofModel.MaxRunning/deployment.Layout.DP)
 	}
@@ -203,6 +206,31 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 		}
 	}
 	return choice, nil
+}
+
+// raisedDraftLimit returns the requests, over all DP ranks, that SGLang runs with drafts on a large GPU
+// (_default_speculative_max_running_requests). The caller applies the floor.
+func raisedDraftLimit(s latency.Settings, draft latency.Draft, w *work.Deployment, onlyPrefills bool) int {
+	const (
+		maxRequests         = 128
+		requestMultiple     = 8
+		maxVerifiedTokens   = 512
+		maxDispatchedTokens = 128 // of a rank, in DeepEP's default buffer
+	)
+	tokensPerRequest := 1 + draft.Tokens
+	limit := min(maxRequests, maxVerifiedTokens/tokensPerRequest/requestMultiple*requestMultiple)
+	if onlyPrefills {
+		return limit
+	}
+
+	// A decode pass must fit the largest CUDA graph and DeepEP's buffer.
+	if s.GraphTokens != nil && *s.GraphTokens > 0 {
+		limit = min(limit, *s.GraphTokens*w.Layout.DP)
+	}
+	if w.Exchange == work.DeepEP || w.Exchange == work.LowLatency || w.Exchange == work.HighThroughput {
+		limit = min(limit, maxDispatchedTokens/tokensPerRequest*w.Layout.DP)
+	}
+	return limit
 }
 
 // maxDecodeGraph returns the number of requests in SGLang's largest decode graph. seqs is the explicit

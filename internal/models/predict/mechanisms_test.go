@@ -155,7 +155,7 @@ func TestSpeculationTakesMemoryAndSlots(t *testing.T) {
 		t.Errorf("without a draft model %+v, with one %+v", plain, drafting)
 	}
 
-	if _, each := plan("mtp", 1, 8); seqs != 48 || each != 6 {
+	if _, each := plan("mtp", 1, 8); seqs != 128 || each != 16 {
 		t.Errorf("%d requests at once, %d on each of 8 ranks", seqs, each)
 	}
 }

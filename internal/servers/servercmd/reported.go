@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/quantity"
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/models/overrides"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
@@ -68,7 +69,9 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 		}
 	}
 	err = c.parse(plainWords(words...))
-	if err == nil && c.reportsDraftLimit() {
+
+	// The default of later releases depends on the GPU, which a report does not name, so their limit stays a flag.
+	if err == nil && overrides.HasFixedDraftLimit(c.Version) && c.reportsDraftLimit() {
 		c = c.Without(func(flag, _ string) bool { return flag == maxRunningFlag })
 	}
 	return c, reportedKeys, err

@@ -200,17 +200,23 @@ func TestSGLangNeedsItsStepsAndTopKTogether(t *testing.T) {
 }
 
 func TestAReportedDefaultLimitIsNoFlag(t *testing.T) {
-	for reported, want := range map[string]string{"48": "", "64": "64"} {
-		server := &trace.Server{Engine: "sglang", Args: map[string]json.RawMessage{
+	for _, c := range []struct{ version, reported, want string }{
+		{"1.0.1", "48", ""},
+		{"1.0.1", "64", "64"},
+		{"1.0.2", "48", "48"},
+		{"1.0.2", "128", "128"},
+		{"", "48", "48"},
+	} {
+		server := &trace.Server{Engine: "sglang", Version: c.version, Args: map[string]json.RawMessage{
 			"model_path":            json.RawMessage(`"Qwen/Qwen3.5-9B"`),
 			"speculative_algorithm": json.RawMessage(`"EAGLE"`),
-			"max_running_requests":  json.RawMessage(reported),
+			"max_running_requests":  json.RawMessage(c.reported),
 		}}
 
 		command, _, err := FromReport(server)
 
 		expect.NoError(t, err)
-		expect.Equal(t, reported, command.Value(maxRunningFlag), want)
+		expect.Equal(t, c, command.Value(maxRunningFlag), c.want)
 	}
 }
 

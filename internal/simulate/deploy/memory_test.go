@@ -217,7 +217,7 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 		{"sglang b200 deepseek-v3.2 8", func(*serverSpec) {}, 0, "kv_cache_dtype fp8"},
 		{"sglang h200 deepseek-v3 8", func(s *serverSpec) {
 			s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 1}
-		}, 0, "speculative_batch*48 requests"},
+		}, 0, "speculative_batch*128 requests"},
 		// Without a GPU, every backend has the memory of the default blocks of 64 tokens.
 		{"trtllm", func(*serverSpec) {}, defaults.NumGPUBlocks * 2, "{[] []}"},
 		{"trtllm", statedBlocks(10), 10, "The 10 KV blocks hold 320 tokens*32 tokens"},

@@ -18,7 +18,7 @@ import (
 const (
 	// usualDrafts is the number of draft tokens of the lever mtp if the user gives no acceptance length.
 	usualDrafts = 2
-	// draftingSequences replaces SGLang's default limit of 48 running requests under speculative decoding.
+	// draftingSequences replaces SGLang's default limit of 48 to 128 running requests under speculative decoding.
 	draftingSequences = 256
 )
 
