@@ -21,6 +21,7 @@ func recordOfEagle3(arguments string) string {
 
 func TestAnOldRunLosesOnlyALimitThatItsDraftsBrought(t *testing.T) {
 	const defaultLimit = 2048 // without drafts
+	const todaysDraftLimit = 128
 	for _, c := range []struct {
 		name, record, method string
 		limitWithoutDrafts   int
@@ -33,8 +34,7 @@ func TestAnOldRunLosesOnlyALimitThatItsDraftsBrought(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "run.json")
 		text := fmt.Sprintf(`{"schema": "reprise.run", "version": 1, "derived": [], "server_command": %s, "config": {
 			"latency": {"gpu": "h200-sxm", "model_name": "qwen3-8b"},
-			"engine": {"backend": "sglang", "rules": "sglang-1.0.1", "max_num_seqs": 48,
-				"speculative": {"method": "eagle", "num_speculative_tokens": 3}}}}`,
+			"engine": {"backend": "sglang", "max_num_seqs": 48, "speculative": {"method": "eagle", "num_speculative_tokens": 3}}}}`,
 			c.record)
 		expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
 
@@ -44,7 +44,7 @@ func TestAnOldRunLosesOnlyALimitThatItsDraftsBrought(t *testing.T) {
 		expect.NoError(t, err)
 
 		expect.Equal(t, c.name+": method", repeated.Engine.Speculative.Method, c.method)
-		expect.Equal(t, c.name+": limit", repeated.Engine.MaxNumSeqs, 48)
+		expect.Equal(t, c.name+": limit", repeated.Engine.MaxNumSeqs, min(c.limitWithoutDrafts, todaysDraftLimit))
 		expect.Equal(t, c.name+": limit without drafts", withoutDrafts.Engine.MaxNumSeqs, c.limitWithoutDrafts)
 	}
 }
