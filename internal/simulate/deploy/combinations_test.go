@@ -113,6 +113,7 @@ func TestServersRefuseWhatTheirEnginesDoNotCombine(t *testing.T) {
 		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", prefillUse, ""},
 		{"sglang h200 deepseek-v3 1 dp=16 drafts=dspark", standaloneUse, "_handle_dspark"},
 
+		{"sglang h200 step-5-preview 8", standaloneUse, ""},
 		{"sglang b300 step-5-preview 4 drafts=mtp", standaloneUse, ""},
 		{"sglang b300 step-5-preview 4 drafts=mtp rules=sglang-1.0.1", standaloneUse, "the model's overrides"},
 		{"sglang b300 step-5-preview 4 drafts=ngram", standaloneUse, "the model's overrides"},

@@ -93,6 +93,8 @@ func (d *Deployment) denseGroupSize(f *arch.FFN) int {
 	switch format := sharded.Weights[arch.MLP]; {
 	case format == precision.FP8Block && d.Engine.Backend == "vllm" && sharded.Model.Type == "dots3_note":
 		return 0 // _padded_mlp_size pads each shard to whole blocks
+	case d.Engine.Backend == "sglang" && sharded.Model.Type == "step5":
+		return 0 // Step5MLP takes no quantization config
 	case format == precision.FP8Block:
 		return usualGroupSize
 	case format != precision.INT4 || sharded.Model.MoE():
