@@ -39,6 +39,7 @@ var refusedCombinations = map[string][]refusedCombination{
 		refusedBy("check_pipeline_parallel_compat", pipelineStages, delayedPrefills),
 		refusedBy("check_server_args", pipelineStages, cappedRequests),
 		refusedBy("handle_cache_compatibility", hostCache, noPrefixCache),
+		refusedBy("handle_pd_disaggregation", inPDPool, sinceSGLang102, truncatedPrompts),
 		refusedBy("handle_language_model_only", inPDPool, textOnly, modelOtherThan("deepseek_v41")),
 		refusedBy("handle_language_model_only", textOnly,
 			modelOtherThan("deepseek_ref deepseek_v4 deepseek_v41 gemma4 hy_v4_flash hy_v4_vl kimi_k31 kimi_linear minimax_m3 minimax_m3_vl muse_glimmer qwen4_exp step5")),

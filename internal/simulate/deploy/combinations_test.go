@@ -47,6 +47,8 @@ func resolveForUse(t *testing.T, what string, use deploy.Use) deploy.Deployment 
 				s.Rules = value
 			case "text":
 				s.latency.TextOnly = true
+			case "truncate":
+				s.SGLang.AutoTruncate = true
 			case "uncached":
 				s.EnablePrefixCaching = false
 			default:
@@ -124,6 +126,10 @@ func TestServersRefuseWhatTheirEnginesDoNotCombine(t *testing.T) {
 		{"sglang b200 hy4-fp8 8 cache=fp8 rules=sglang-1.0.1", standaloneUse, "_dsa_kv_cache_dtype_default"},
 		{"sglang b200 qwen3.8-flash-next 4 text", standaloneUse, ""},
 		{"sglang b200 qwen3.8-flash-next 4 text rules=sglang-1.0.1", standaloneUse, "handle_language_model_only"},
+		{"sglang h100 qwen3-8b 1 truncate", standaloneUse, ""},
+		{"sglang h100 qwen3-8b 1 truncate", prefillUse, "handle_pd_disaggregation"},
+		{"sglang h100 qwen3-8b 1 truncate", decode, "handle_pd_disaggregation"},
+		{"sglang h100 qwen3-8b 1 truncate rules=sglang-1.0.1", prefillUse, ""},
 	} {
 		d := resolveForUse(t, c.what, c.use)
 		checkRefusal(t, fmt.Sprint(c.what, c.use), d.Refusals(), c.want)

@@ -77,6 +77,11 @@ var (
 	cappedRequests = serverTrait("engine.sglang.max_running_requests_cap", func(d *Deployment) bool {
 		return d.Engine.SGLang.MaxRunningCap != nil
 	})
+	truncatedPrompts = trait{
+		text:      "engine.sglang.allow_auto_truncate",
+		appliesTo: func(d *Deployment) bool { return d.Engine.SGLang.AutoTruncate },
+		remedy:    "leave out --allow-auto-truncate (engine.sglang.allow_auto_truncate)",
+	}
 	quantizedCache = serverTrait("a quantized KV cache", func(d *Deployment) bool {
 		return d.Latency.KVCache != "" && d.Sharded.Cache.Bytes < 2
 	})
