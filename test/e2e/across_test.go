@@ -109,8 +109,9 @@ func TestRecordedOnVLLMForcedOnSGLang(t *testing.T) {
 	}
 }
 
-// Under overlap scheduling, SGLang computes and caches the last token of a turn that ends before its limit. That
-// position is beyond the turn's table, so the next turn finds it cached with the model's own experts.
+// Under overlap scheduling, SGLang computes the last token of a turn that ends before its limit. That position is beyond
+// the turn's table, so it has the model's own experts. SGLang 1.0.2 does not cache it (drop_inflight_sampled_tail), and
+// the next turn computes it again with the recorded ones.
 func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
 	vllm := startServer(t, MoEV1)
 	prompt := newSampler(41).tokenIDs(40)
@@ -136,8 +137,8 @@ func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
 	s := startServer(t, SGLang)
 	run := replayOf(t, recorder.out, s, "--experts", "exact", "--routes-dir", s.Routes)
 
-	expect.Equal(t, "cached tokens", run.calls["a/1"].Cached, len(prompt)+len(first.ids))
-	want := (next.numPositions() - 1) * moeLayers
+	expect.Equal(t, "cached tokens", run.calls["a/1"].Cached, len(prompt)+len(first.ids)-1)
+	want := next.numPositions() * moeLayers
 	expect.Equal(t, "planned experts", run.Fidelity.PlannedExperts, want)
 	expect.Equal(t, "forced experts", run.Fidelity.ForcedExperts, want)
 	expect.Equal(t, "verified experts", run.Fidelity.VerifiedExperts, want)
