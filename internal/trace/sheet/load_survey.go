@@ -147,7 +147,8 @@ func (s *loadSurvey) keepsTimeOrder() bool {
 	}
 
 	clock := runClock{stepMs: resolutionMs(s.startsMs)}
-	latestStartMs, latestEndMs, longestMs := math.Inf(-1), math.Inf(-1), 0.0
+	latestStartMs, latestEndMs := math.Inf(-1), math.Inf(-1)
+	longestMs := 0.0
 	startsRise, endsRise := true, true
 	for i, startMs := range s.startsMs {
 		startsRise = startsRise && startMs+clock.slackMs(0) >= latestStartMs
