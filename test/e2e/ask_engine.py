@@ -71,6 +71,8 @@ def sglang() -> Check:
     vars(import_module("torch.cuda"))["get_device_capability"] = lambda *_: CAPABILITY
     facts = {"is_cuda": True, "is_sm90": True, "is_hopper_with_cuda_12_3": True, "has_flashinfer": True}
     import_module("sglang.srt.runtime_context").override_platform(device_sm=90, device_capability=CAPABILITY, **facts).install()
+    # The platform of a machine without a GPU allows no drafter.
+    import_module("sglang.srt.platforms").current_platform.supports_speculative_algorithm = lambda _: True
     server_args = import_module("sglang.srt.server_args")
 
     def check(arguments: list[str]) -> None:
