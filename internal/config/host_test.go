@@ -45,9 +45,11 @@ func simulateWithTransfers(t *testing.T, trace, set string) (rows []metrics.Row,
 func nearlyEqual(a, b float64) bool { return math.Abs(a-b) < 1e-6 }
 
 func TestUnderWriteBackTheCapacitiesAddUp(t *testing.T) {
+	// SGLang evicts for a whole token budget, and the default one would empty so small a cache.
+	const server = smallCache + "engine.backend=sglang engine.sglang.chunked_prefill_size=256 "
 	trace := writePromptTrace(t, returningPrompt...)
 	for policy, want := range map[string]int32{"through": 0, "back": 1024} {
-		rows, _, _ := simulateWithTransfers(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=16 cluster.cache.l1_write="+policy)
+		rows, _, _ := simulateWithTransfers(t, trace, server+"cluster.cache.l1_blocks=16 cluster.cache.l1_write="+policy)
 		if got := rows[2].CachedTokens; got != want {
 			t.Errorf("%s: %d cached tokens; want %d", policy, got, want)
 		}
