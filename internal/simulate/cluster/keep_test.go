@@ -98,6 +98,9 @@ func TestValuesFollowASession(t *testing.T) {
 			r.engine.VLLM.AsyncScheduling = true // its default
 			r.engine.MaxNumSeqs = 1
 			r.engine.NumGPUBlocks = map[string]int{"vllm": 8, "sglang": 8, "trtllm": 7}[backend]
+			if backend == "sglang" {
+				r.engine.Rules = "sglang-1.0.1" // later releases evict ahead, which would empty so small a cache
+			}
 
 			rows := r.playCalls(t, c.calls).rows
 
