@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/metrics"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/simulate"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
-	"github.com/reprise-sim/reprise/internal/simulate/engine"
 )
 
 // If neither an image nor a log gives the engine's version, the run assumes one. The note that says so is under
@@ -31,13 +31,13 @@ func (r *fleetReader) assumeVersion(poolIndex int, source string) (version strin
 		r.addRoutineNote("", format, source, backend, card.Deployment.Rules+" for the measured model", versionAdvice.Tail())
 	case r.presetVersions[poolIndex] != "":
 		r.assumedVersion = r.presetVersions[poolIndex]
-		rules, _ := rulesFor(backend, r.assumedVersion)
+		rules, _ := releases.RulesFor(backend, r.assumedVersion)
 		r.addRoutineNote(rulesKey,
 			"The LLMInferenceService names no image, so the run assumes vLLM %s, as in KServe 0.21, and follows the rules of %s%s.",
 			r.assumedVersion, rules, imageAdvice.Tail())
 		return r.assumedVersion
 	default:
-		newestRules, _ := rulesFor(backend, "9999.0")
+		newestRules, _ := releases.RulesFor(backend, "9999.0")
 		r.addRoutineNote(rulesKey, format, source, backend, newestRules, versionAdvice.Tail())
 	}
 	return ""
@@ -123,7 +123,7 @@ func (c *Config) describeStartByVersion() string {
 
 	retry := c.retrier()
 	var oppositeRules []string
-	for _, rules := range versionedRules(c.Engine.Backend) {
+	for _, rules := range releases.RuleSetsOf(c.Engine.Backend) {
 		if rules == c.Engine.Rules {
 			continue
 		}
@@ -143,16 +143,4 @@ func (c *Config) describeStartByVersion() string {
 	}
 	return fmt.Sprintf("Under the rules of %s, the server would %sstart.",
 		strings.Join(oppositeRules, " or "), textIf(starts, "not "))
-}
-
-// versionedRules lists the rules for the versions of an engine, from the newest.
-func versionedRules(backend string) (names []string) {
-	for _, b := range engine.Builders() {
-		for _, set := range b.RuleSets {
-			if b.Backend == backend && strings.HasPrefix(set.Name, backend+"-") {
-				names = append(names, set.Name)
-			}
-		}
-	}
-	return names
 }

@@ -7,7 +7,9 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/metrics"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/simulate/engine"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
@@ -93,24 +95,15 @@ func TestAReportedVersionReplacesThatOfKServesPreset(t *testing.T) {
 	}
 }
 
-func TestAVersionOfSGLangGetsItsRules(t *testing.T) {
-	for _, c := range []struct {
-		version, rules string
-		exact          bool
-	}{
-		{"0.5.23", "sglang-0.5", true},
-		{"1.0.0", "sglang-1.0.1", true},
-		{"1.0.1", "sglang-1.0.1", true},
-		{"1.0.1.post1", "sglang-1.0.1", true},
-		{"1.0.2", "sglang-1.0", true},
-		{"1.0.2.post1", "sglang-1.0", true},
-		{"1.0.10", "sglang-1.0", true},
-		{"1.0", "sglang-1.0", true},
-		{"1.1", "sglang-1.0", false},
-	} {
-		rules, exact := rulesFor("sglang", c.version)
+func TestEachVersionedRuleSetHasItsReleases(t *testing.T) {
+	for _, builder := range engine.Builders() {
+		var names []string
+		for _, set := range builder.RuleSets {
+			if strings.HasPrefix(set.Name, builder.Backend+"-") {
+				names = append(names, set.Name)
+			}
+		}
 
-		expect.Equal(t, c.version, rules, c.rules)
-		expect.Equal(t, c.version+" is exact", exact, c.exact)
+		expect.Equal(t, builder.Backend, releases.RuleSetsOf(builder.Backend), names)
 	}
 }

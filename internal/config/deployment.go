@@ -16,6 +16,7 @@ import (
 	gpus "github.com/reprise-sim/reprise/internal/models/hardware"
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/models/modelname"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
@@ -225,7 +226,7 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 		return nil
 	}
 
-	rules, exact := rulesFor(backend, version)
+	rules, exact := releases.RulesFor(backend, version)
 	isAssumed := command.Version == ""
 	r.addSetting(poolIndex, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
 	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, version)
@@ -253,33 +254,4 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 		defaults = append(defaults, caching)
 	}
 	return defaults
-}
-
-// rulesFor returns the newest rules of an engine that are not newer than a version, or else the oldest. It also reports
-// whether the rules match the version's major and minor number.
-func rulesFor(backend, version string) (rules string, exact bool) {
-	majorMinor := func(text string) []int {
-		var major, minor int
-		_, _ = fmt.Sscanf(text, "%d.%d", &major, &minor) // an empty version reads as 0.0
-		return []int{major, minor}
-	}
-
-	// vLLM 0.34 already divides its memory as 0.35 does.
-	if backend == "vllm" && slices.Equal(majorMinor(version), []int{0, 34}) {
-		return "vllm-0.35", false
-	}
-
-	// SGLang 1.0.2 decides differently from the earlier releases of 1.0.
-	var patch int
-	if _, err := fmt.Sscanf(version, "1.0.%d", &patch); backend == "sglang" && err == nil && patch < 2 {
-		return "sglang-1.0.1", true
-	}
-
-	for _, rules = range versionedRules(backend) {
-		rulesVersion := strings.TrimPrefix(rules, backend+"-")
-		if order := slices.Compare(majorMinor(rulesVersion), majorMinor(version)); order <= 0 {
-			return rules, order == 0
-		}
-	}
-	return rules, false
 }

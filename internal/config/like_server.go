@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/trace"
@@ -31,7 +32,7 @@ func Like(s *trace.Server) map[string]string {
 			strconv.Itoa(translation.Replicas))
 	}
 
-	if rules, _ := rulesFor(s.Engine, command.Version); command.Version != "" {
+	if rules, _ := releases.RulesFor(s.Engine, command.Version); command.Version != "" {
 		valuesByKey[rulesKey] = cmp.Or(rules, s.Engine)
 	}
 	if s.Args["num_speculative_tokens"] != nil || s.Args["speculative_algorithm"] != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/metrics"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 )
@@ -22,7 +23,7 @@ func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 		f.Version = cmp.Or(textIf(s.sourceKind != keys.Described, command.Version), s.Version)
 	}
 
-	if rules, _ := rulesFor(s.config.Engine.Backend, f.Version); rules != s.config.Engine.Rules {
+	if rules, _ := releases.RulesFor(s.config.Engine.Backend, f.Version); rules != s.config.Engine.Rules {
 		f.Version = ""
 	}
 	f.Behaviour = s.behaviour(role)

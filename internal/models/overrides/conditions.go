@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/models/arch"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 )
 
 // condition is a property of a server that a row of the table needs.
@@ -73,50 +72,14 @@ func hasKimiEncoder(s *Server) bool { return s.Model.Vision.Family == "kimi_k25"
 func onLargeGPU(s *Server) bool     { return s.GPU.Memory >= 60<<30 }
 func onLargeHopper(s *Server) bool  { return s.GPU.Generation == "hopper" && onLargeGPU(s) }
 
-// since holds from a release on. An older rule set also stands for the releases before its own, so it proves nothing.
+// since holds from a release on.
 func since(release ...int) condition {
-	return func(s *Server) bool {
-		if stated := parseRelease(s.Version); stated != nil {
-			return slices.Compare(stated, release) >= 0
-		}
-		return releaseByRules[s.Rules] == nil || slices.Compare(firstReleaseByRules[s.Rules], release) >= 0
-	}
+	return func(s *Server) bool { return s.engine().IsSince(release...) }
 }
 
 // upTo holds for a release and all earlier ones.
 func upTo(release ...int) condition {
-	return func(s *Server) bool {
-		latest := parseRelease(s.Version)
-		if latest == nil {
-			latest = releaseByRules[s.Rules]
-		}
-		return latest != nil && slices.Compare(latest, release) <= 0
-	}
+	return func(s *Server) bool { return s.engine().IsUpTo(release...) }
 }
 
-// releaseByRules holds the releases that the rule sets follow, apart from each engine's newest.
-var releaseByRules = map[string][]int{
-	"sglang-0.5": {0, 5, 23}, "sglang-1.0.1": {1, 0, 1}, "vllm-0.32": {0, 32, 0}, "vllm-0.35": {0, 35, 0},
-}
-
-// firstReleaseByRules holds the earliest release that an older rule set stands for, where it has one.
-var firstReleaseByRules = map[string][]int{"sglang-1.0.1": {1, 0, 0}}
-
-var releasePattern = lazyregexp.New(`^v?(\d+)\.(\d+)(?:\.(\d+))?`)
-
-// parseRelease returns the three numbers of a version, or nil. A build without a tag calls itself 0.0 or 0.1.
-func parseRelease(version string) []int {
-	match := releasePattern.FindStringSubmatch(version)
-	if match == nil {
-		return nil
-	}
-
-	numbers := make([]int, 3)
-	for i := range numbers {
-		numbers[i], _ = strconv.Atoi(match[i+1]) // the last may be absent
-	}
-	if isUntagged := numbers[0] == 0 && numbers[1] <= 1; isUntagged {
-		return nil
-	}
-	return numbers
-}
+func (s *Server) engine() releases.Engine { return releases.Engine{Version: s.Version, Rules: s.Rules} }
