@@ -40,9 +40,18 @@ type RadixRules struct {
 	ProtectedHits *int // under [SLRU], the inserts from which a node is protected; nil: 2
 	TailTokens    int  // under [TLRU], the last tokens of a path, which its next prompt may have to compute again
 
-	KeepsEarlierStates bool // a new recurrent state does not free those of its ancestors
-	KeepsTwoStates     bool // it frees them only until its path has two states
+	StatesPerPath StatesPerPath
 }
+
+// StatesPerPath says how many recurrent states a path keeps when it gets a new one.
+type StatesPerPath uint8
+
+// Under each limit, locked states stay, and so do those that a fork needs.
+const (
+	OneState StatesPerPath = iota
+	TwoStates
+	AllStates
+)
 
 // Content is the tokens of one request. The tree refers to it while it caches any of them.
 type Content struct {

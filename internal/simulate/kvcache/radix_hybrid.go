@@ -54,10 +54,11 @@ func (t *Radix) insertSideData(c *Claim, oldEnd, firstNew int) {
 	case tip != &t.root && !tip.side.isPresent:
 		c.side.numStates--
 		t.sidePool.allocateData(tip, t.clock)
-		if t.KeepsTwoStates {
-			t.dropExcessStates(tip)
-		} else if !t.KeepsEarlierStates {
+		switch t.StatesPerPath {
+		case OneState:
 			t.dropEarlierStates(tip)
+		case TwoStates:
+			t.dropExcessStates(tip)
 		}
 	}
 

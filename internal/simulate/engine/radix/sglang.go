@@ -49,9 +49,7 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglang
 		Eviction:      evictionByName[sglang.EvictionPolicy],
 		ProtectedHits: sglang.SLRUProtectedThreshold,
 		TailTokens:    sglang.TLRUThreshold - sglang.TLRUNextPromptEstimate,
-
-		KeepsEarlierStates: version.keepsEarlierStates,
-		KeepsTwoStates:     version.cachesPromptEnd,
+		StatesPerPath: version.statesPerPath,
 	})
 	r.newTokenRatio = newRatio(s, 1)
 	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))

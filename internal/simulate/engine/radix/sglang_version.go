@@ -1,5 +1,7 @@
 package radix
 
+import "github.com/reprise-sim/reprise/internal/simulate/kvcache"
+
 // versionRules holds the differences between SGLang releases, as one field for each. The names in parentheses are where
 // SGLang has the rule, in 1.0.1 unless a comment names another release.
 type versionRules struct {
@@ -21,8 +23,9 @@ type versionRules struct {
 	// cachesEachChunk: a request with Mamba layers enters the tree after each chunk of its prompt (checkpoint_kv_cache of
 	// 0.5.23).
 	cachesEachChunk bool
-	// keepsEarlierStates: a new Mamba state leaves the others of its path cached (mamba_max_states_per_path of 0.5.23).
-	keepsEarlierStates bool
+	// statesPerPath limits the cached Mamba states (mamba_max_states_per_path of 0.5.23, and
+	// hybrid_cache_checkpoint_policy of 1.0.2).
+	statesPerPath kvcache.StatesPerPath
 
 	// These rules are new in 1.0.2.
 	evictsAtAdmission   bool // admission evicts for each chunk, and for the rest of the budget (_obtainable_kv_tokens)
@@ -36,8 +39,8 @@ type versionRules struct {
 	comparesPastHit     bool // see [queueSorter.inBatchKeyLen] (IN_BATCH_PREFIX_CACHING_DEPRIORITIZE_THRESHOLD)
 	alwaysRefreshes     bool // waiting_prefix_refresh cannot be turned off (_touch_waiting_prefixes)
 	dropsLastToken      bool // the last output is not cached, even if overlap has computed it (drop_inflight_sampled_tail)
-	// cachesPromptEnd: a request with Mamba layers enters the tree when its prompt is complete, and a path keeps two
-	// states (hybrid_cache_checkpoint_policy).
+	// cachesPromptEnd: a request with Mamba layers enters the tree when its prompt is complete
+	// (hybrid_cache_checkpoint_policy).
 	cachesPromptEnd bool
 
 	priorityPolicies []string // policies that work with priorities
@@ -52,6 +55,7 @@ var versionByName = map[string]versionRules{
 		evictsAtAdmission: true, sharesChunkBudget: true, reservesOutputsLeft: true, countsVictimPages: true,
 		countsLockedWindow: true, limitsSlotDelay: true, ranksLongQueue: true, comparesPastHit: true,
 		alwaysRefreshes: true, dropsLastToken: true, cachesPromptEnd: true, retiresAfterPrefill: true,
+		statesPerPath:    kvcache.TwoStates,
 		priorityPolicies: []string{"fcfs", "lof", "lpm", "dfs-weight", "shortest-prefill-first"},
 	},
 	"sglang-1.0.1": {
@@ -62,7 +66,7 @@ var versionByName = map[string]versionRules{
 	},
 	"sglang-0.5": {
 		inputMargin: promptMargin + 1, outputMargin: 2, decodesAgeQueue: true,
-		cachesEachChunk: true, keepsEarlierStates: true,
+		cachesEachChunk: true, statesPerPath: kvcache.AllStates,
 		priorityPolicies: []string{"fcfs", "lof"},
 		unsupportedKeys: []string{
 			"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap",
