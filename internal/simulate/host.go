@@ -87,8 +87,8 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 	// Under write-back, the host first evicts blocks that the GPU also holds, so the two capacities add up. The room
 	// that the engine keeps free on the GPU holds nothing.
 	if cache.Host() && cache.WritesBack() {
-		freeBlocks := radix.MeanTokensFreedAhead(&p.Engine) / p.Engine.BlockSize
-		tiers.DeviceBlocks = max(0, deviceBlocks(&p.Engine)-freeBlocks)
+		numBlocks, blockSize := deviceBlocks(&p.Engine), p.Engine.BlockSize
+		tiers.DeviceBlocks = numBlocks - radix.MeanTokensFreedAhead(&p.Engine, numBlocks*blockSize)/blockSize
 		tiers.HostBlocks = min(tiers.HostBlocks+tiers.DeviceBlocks, math.MaxInt32)
 	}
 	if resumeBytes > 0 {

@@ -98,17 +98,24 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 }
 
 func TestAWriteBackCacheGainsNothingFromRoomThatSGLangKeepsFree(t *testing.T) {
-	for rules, wantBlocks := range map[string]int{"sglang-1.0": 100 + 192 - 64, "sglang-1.0.1": 100 + 192} {
+	for _, c := range []struct {
+		name, rules             string
+		chunkTokens, freeBlocks int
+	}{
+		{"half of a budget is free", "sglang-1.0", 2048, 64},
+		{"at most half of the cache is free", "sglang-1.0", 8192, 96},
+		{"earlier releases keep nothing free", "sglang-1.0.1", 2048, 0},
+	} {
 		p := fixedLatencyPool(t, 1, underSGLang, func(p *Pool) {
-			p.Engine.Rules = rules
+			p.Engine.Rules = c.rules
 			p.Engine.BlockSize = 16
 			p.Engine.NumGPUBlocks = 192
-			p.Engine.SGLang.ChunkedPrefillSize = 2048
+			p.Engine.SGLang.ChunkedPrefillSize = c.chunkTokens
 		})
 		plan := SingleBucketPlan(p)
 		plan.Cache = cluster.CacheSettings{L1Blocks: 100, L1GBps: 1, L1Write: "back"}
 
-		expect.Same(t, rules, p.tierSettings(plan).HostBlocks, wantBlocks)
+		expect.Same(t, c.name, p.tierSettings(plan).HostBlocks, 100+192-c.freeBlocks)
 	}
 }
 

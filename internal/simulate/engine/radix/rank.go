@@ -109,14 +109,11 @@ func New(s *engine.Settings) *Rank {
 	sglang := &s.SGLang
 	r := &Rank{
 		pageSize: s.BlockSize, contextLen: optional.Or(s.MaxModelLen, math.MaxInt32), maxRunning: s.MaxNumSeqs,
-		chunkSize: unlimited, maxPrefillTokens: sglang.MaxPrefillTokens, outputClip: sglang.ClipMaxNewTokens,
+		chunkSize: chunkSizeOf(s), maxPrefillTokens: sglang.MaxPrefillTokens, outputClip: sglang.ClipMaxNewTokens,
 		prefillInterval: sglang.PrefillDecodeInterval, depth: 1, latencyWindow: s.PricedWindow,
 		inGroup: s.DPSize > 1, inPipeline: s.Stages > 1,
 	}
 
-	if chunksPrefill(s) {
-		r.chunkSize = sglang.ChunkedPrefillSize / s.DPSize
-	}
 	if s.Speculative != nil {
 		r.sampler = tokenSampler{numDrafts: s.Speculative.NumTokens, acceptance: s.Speculative.NewAcceptance(0)}
 	}

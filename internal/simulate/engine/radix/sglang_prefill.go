@@ -183,16 +183,17 @@ func (a *prefillAdder) applyCharge(charge chunkCharge, sign int) {
 
 // MeanTokensFreedAhead returns how much of a full rank's KV cache is empty on average, because admission evicts for a
 // whole token budget at once (see [prefillAdder.evictFor]). Requests then fill that room up, so half of it is free.
-func MeanTokensFreedAhead(s *engine.Settings) int {
+func MeanTokensFreedAhead(s *engine.Settings, cacheTokens int) int {
 	window, states := secondPool(s)
 	if !versionByName[s.Rules].evictsAtAdmission || window > 0 || states > 0 {
 		return 0
 	}
 
-	if chunksPrefill(s) {
-		return s.SGLang.ChunkedPrefillSize / s.DPSize / 2
+	budget := chunkSizeOf(s)
+	if budget == unlimited {
+		budget = s.SGLang.MaxPrefillTokens
 	}
-	return s.SGLang.MaxPrefillTokens / 2
+	return min(budget, cacheTokens) / 2
 }
 
 // evictFor evicts for a chunk of n tokens, and returns how many tokens of it have free pages. So that one eviction
