@@ -38,24 +38,28 @@ type UsageFilter struct {
 // Usage beside a finish reason stays, and so does usage beside a later choice that says something, because servers such
 // as OpenRouter send these unasked.
 func (f *UsageFilter) ForClient(event []byte) (edited []byte, isVisible bool) {
+	objectStart := max(0, bytes.IndexByte(event, '{'))
+	object := laxjson.Parse(event[objectStart:])
+
 	wasComplete := f.finished.areAll(f.NumChoices)
-	choices := laxjson.Get(event, "choices").Array()
+	choices := object.Get("choices").Array()
 	hasFinishReason := false
 	for _, choice := range choices {
 		hasFinishReason = f.finished.add(choice) || hasFinishReason
 	}
 
-	usage := laxjson.Get(event, "usage")
+	usage := object.Get("usage")
+	usage.Index += objectStart
 	if usage.Raw == "null" {
 		return withoutUsage(event, usage), true
 	}
-	if !usage.IsObject() || !isCompleteResult(event) {
+	if !usage.IsObject() || !isCompleteResult(event[objectStart:]) {
 		return event, true
 	}
 
 	isChunk := len(choices) > 0 && !wasComplete
 	f.hasUsageInChunks = f.hasUsageInChunks || isChunk
-	f.IsVLLM = f.IsVLLM || isFromVLLM(event)
+	f.IsVLLM = f.IsVLLM || isFromVLLM(object)
 
 	switch {
 	case hasFinishReason, f.IsVLLM && f.hasUsageInChunks:
@@ -68,19 +72,18 @@ func (f *UsageFilter) ForClient(event []byte) (edited []byte, isVisible bool) {
 	return nil, false
 }
 
-// isCompleteResult reports whether an event's data, or its line, is a whole JSON object without an error.
-func isCompleteResult(event []byte) bool {
-	object := event[max(0, bytes.IndexByte(event, '{')):]
-	members, ok := jsonObject(nil).parse(object)
+// isCompleteResult reports whether an event's data is a whole JSON object without an error.
+func isCompleteResult(data []byte) bool {
+	members, ok := jsonObject(nil).parse(data)
 	return ok && !isPresent(members.get("error"))
 }
 
 // isFromVLLM reports whether an event has a sign of vLLM. Its first chunk has prompt_token_ids, if only as null, and its
 // last event has its fingerprint (serving.py of its chat completions and of its completions).
-func isFromVLLM(event []byte) bool {
-	return laxjson.Get(event, "prompt_token_ids").Exists() ||
-		laxjson.Get(event, "choices.0.prompt_token_ids").Exists() ||
-		strings.HasPrefix(laxjson.Get(event, "system_fingerprint").Str, "vllm-")
+func isFromVLLM(event gjson.Result) bool {
+	return event.Get("prompt_token_ids").Exists() ||
+		event.Get("choices.0.prompt_token_ids").Exists() ||
+		strings.HasPrefix(event.Get("system_fingerprint").Str, "vllm-")
 }
 
 // saysAnything is false for a choice with an empty delta, such as the one in LiteLLM's event with usage.
