@@ -119,6 +119,30 @@ func TestAPathKeepsItsLastStatesAndThoseAtForks(t *testing.T) {
 	}
 }
 
+func TestAPathLosesTheStatesAboveItsLimit(t *testing.T) {
+	for limit, wantEnds := range map[StatesPerPath][]int{
+		OneState:  {0, 0, 0, 32},
+		TwoStates: {0, 0, 24, 32},
+		AllStates: {8, 16, 24, 32},
+	} {
+		r := NewRadix(99, 4, RadixRules{StatesPerPath: limit})
+		r.AddStates(5)
+		turns := contentOf(1, 0, 32)
+
+		// A request that resumes from a state locks it, which would hide the limit.
+		for end := 8; end <= 32; end += 8 {
+			c := &Claim{Content: turns}
+			r.Lock(c, r.Match(turns, 0))
+			r.Grow(c, end)
+			r.HoldStates(c, 1)
+			r.Insert(c, end)
+			r.Release(c)
+		}
+
+		expect.Same(t, limit, resumableEnds(r, turns, 8, 16, 24, 32), wantEnds)
+	}
+}
+
 func TestTheLeastRecentlyUsedStateGoesFirst(t *testing.T) {
 	r := NewRadix(99, 4, RadixRules{})
 	r.AddStates(3)
