@@ -120,11 +120,14 @@ func (s *Start) Acceptance() (rates []float64) {
 }
 
 // Release returns the version whose rules apply, or "" for the newest. SGLang logs none, but printed its arguments
-// as a dataclass before 1.0. A recent build of vLLM without a tag calls itself 0.1.dev.
+// as a dataclass before 1.0, and lost the argument enable_cp_decode_attn_tp in 1.0.2. A recent build of vLLM without a
+// tag calls itself 0.1.dev.
 func (s *Start) Release() string {
 	switch {
 	case s.isDataclass:
 		return "0.5"
+	case s.Argument("enable_cp_decode_attn_tp").Exists():
+		return "1.0.1"
 	case strings.HasPrefix(s.Version, "0.1.dev"):
 		return ""
 	}
