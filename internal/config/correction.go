@@ -158,6 +158,7 @@ func parseDescription(text json.RawMessage) (*serverDescription, error) {
 	err = cmp.Or(err, description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 
 	description.upgradeDraftKeys()
+	description.upgradeRules()
 
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {

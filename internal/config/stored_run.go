@@ -114,6 +114,7 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 		c.keyTracker.Document(doc.Section("config"))
 	}
 
+	c.upgradeRules()
 	c.readHostRates()
 	if !c.Cluster.isDisaggregated() { // the run transferred no KV
 		c.keyTracker.Forget(transferModeKey)
