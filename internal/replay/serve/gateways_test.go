@@ -148,7 +148,7 @@ func (s *loopbackRig) expectReplayOutput(target, flags string, patterns ...strin
 	run.Env = append(os.Environ(), "REPRISE_API_KEY="+s.key)
 	text, err := run.CombinedOutput()
 
-	for _, pattern := range append(patterns, "10 (faithful|matched in length)") {
+	for _, pattern := range append(patterns, "10 of 10 had the planned (tokens|lengths)") {
 		pattern, absent := strings.CutPrefix(pattern, "!")
 		if err != nil || regexp.MustCompile(pattern).Match(text) == absent {
 			s.Errorf("replay %s: %v; %s is there: %v\n%s", flags, err, pattern, absent, text)
@@ -188,6 +188,7 @@ func (s *loopbackRig) recordChat(server, model string, stream bool) *record.Resu
 
 const (
 	allVerified = "119 forced and 119 verified"
+	allLengths  = "10 of 10 had the planned lengths"
 	sameText    = `counted 780 tokens\s+where\s+the\s+trace\s+has\s+780`
 )
 
@@ -237,7 +238,7 @@ func TestGatewaysInFrontOfSGLang(t *testing.T) {
 	smg := rig.startGateway("smg", []string{worker})
 
 	rig.expectReplayOutput(smg, "--worker "+worker, allVerified, "!length_disclosed")
-	rig.expectReplayOutput(rig.startGateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
+	rig.expectReplayOutput(rig.startGateway("sglang_router", []string{worker}), "", allLengths, "salt_unsupported", "length_disclosed")
 
 	for _, r := range []*record.Result{
 		rig.recordChat(smg, "tiny", false),
@@ -250,8 +251,11 @@ func TestGatewaysInFrontOfSGLang(t *testing.T) {
 	}
 }
 
-// offlineLiteLLM keeps LiteLLM 1.108 from downloading its tables, and vetoes its telemetry (proxy/telemetry/settings.py).
+// offlineLiteLLM keeps LiteLLM 1.117 from downloading anything by itself (litellm_core_utils/offline_mode.py), and
+// vetoes its telemetry (proxy/telemetry/settings.py).
+// An environment that was installed for an earlier pin knows only the LITELLM_LOCAL variables.
 var offlineLiteLLM = []string{
+	"LITELLM_OFFLINE_MODE=true",
 	"LITELLM_TELEMETRY_DISABLED=true",
 	"LITELLM_LOCAL_MODEL_COST_MAP=True",
 	"LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS=True",
@@ -277,7 +281,7 @@ func (s *loopbackRig) liteLLM(worker string) string {
 		s.Fatal(err)
 	}
 
-	return s.startProcess("/health/liveliness", filepath.Join(installVirtualenv(s.T, "litellm", "litellm[proxy]==1.108.22"), "bin", "litellm"),
+	return s.startProcess("/health/liveliness", filepath.Join(installVirtualenv(s.T, "litellm", "litellm[proxy]==1.117.1"), "bin", "litellm"),
 		"--config", path, "--host", "127.0.0.1", "--port", "PORT")
 }
 
@@ -298,9 +302,9 @@ func TestLiteLLMAsAGateway(t *testing.T) {
 	rig := newStage(t)
 	proxy := rig.liteLLM(rig.startWorker())
 
-	rig.expectReplayOutput(proxy, "--model openai", "10 matched in length")
-	rig.expectReplayOutput(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
-	rig.expectReplayOutput(proxy, "--model any/tiny", "10 matched in length")
+	rig.expectReplayOutput(proxy, "--model openai", allVerified, "!salt_unsupported")
+	rig.expectReplayOutput(proxy, "--model hosted_vllm", allVerified, "!text_prompts")
+	rig.expectReplayOutput(proxy, "--model any/tiny", allVerified)
 
 	// Three tasks start together, but the proxy takes one call at a time.
 	const limited = "--model limited --concurrency 3 --retries 10 --retry-delay 50ms"
@@ -310,8 +314,9 @@ func TestLiteLLMAsAGateway(t *testing.T) {
 	defer rig.beginChat(proxy, "limited", 200).Body.Close()
 	rig.expectReplayOutput(proxy, limited+" -v", `length +yes`, "!429:", "!refuses")
 
+	// The recorder asks for a stream's usage, which shows that LiteLLM has dropped no token.
 	for model, stream := range map[string]bool{"hosted_vllm": false, "openai": true} {
-		if r := rig.recordChat(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {
+		if r := rig.recordChat(proxy, model, stream); r.WithIDs != 1 || r.Incomplete != nil {
 			t.Errorf("%+v", r)
 		}
 	}
