@@ -287,7 +287,8 @@ func (p *sglangPlanner) cacheRequest(req *request, tokens, pass int) {
 	final := req.state != stateReserved // a prompt that has just been received goes on to decode
 
 	// Under overlap, a request that ends with a stop token has run once more, which has computed that token's KV.
-	hasComputedLast := final && tokens == req.seqLen() && req.outputsDone > 0 && !req.cancelled
+	isAborted := req.cancelled || req.rejectReason != ""
+	hasComputedLast := final && tokens == req.seqLen() && req.outputsDone > 0 && !isAborted
 	if hasComputedLast && p.dropsLastToken && p.sampler.numDrafts == 0 && !p.recurrentStates.enabled() {
 		tokens--
 	}
