@@ -157,6 +157,8 @@ func TestSGLangsLimitLastsOnlyAsLongAsItsDrafts(t *testing.T) {
 		{command: eagle3OnSGLang, set: gpu + tunable.DraftTokens + "=5", want: 80},
 		{command: eagle3OnSGLang, set: gpu + tunable.DraftTokens + "=15", want: 48},
 		{command: eagle3OnSGLang + " --cuda-graph-max-bs 64", set: gpu, want: 64},
+		{command: eagle3OnSGLang + " --cuda-graph-bs-decode 8 64", set: gpu, want: 64},
+		{command: eagle3OnSGLang + " --cuda-graph-bs-decode 8 64 --disable-cuda-graph", set: gpu, want: 128},
 		{command: eagle3OnSGLang, set: gpu + "engine.rules=sglang-1.0.1", want: 48},
 		{command: eagle3OnSGLang, set: "latency.gpu=l40s", want: 48},
 		{command: eagle3OnSGLang, want: 48},

@@ -40,6 +40,9 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 			list, _ := json.Marshal(items) // a list that is not JSON has no items
 			args = optionWith(option, jsonItems(string(list))...)
 		}
+		if option == "--"+sglangGraphListFlag { // its largest item counts, not its first
+			args = configEntryArgs(option, fmt.Sprint(e.Value))
+		}
 		if err := fromFile.applyArgs(spellings, plainWords(args...)); err != nil {
 			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // drop the word, which has no position
 		}

@@ -140,8 +140,10 @@ func (f compilationFields) areAllModelled(version string) bool {
 }
 
 // listedGraphSize returns the largest value of --cudagraph-capture-sizes, or nil.
-func (c *Command) listedGraphSize() *int {
-	argument := c.Argument(graphListFlag)
+func (c *Command) listedGraphSize() *int { return largestValue(c.Argument(graphListFlag)) }
+
+// largestValue returns the largest size that an argument lists, or nil.
+func largestValue(argument Argument) *int {
 	if argument.Name == "" {
 		return nil
 	}
@@ -153,8 +155,12 @@ func (c *Command) listedGraphSize() *int {
 	return largestSize(text)
 }
 
-// DecodeGraphs returns the limits that the command puts on vLLM's CUDA graphs for decodes. They have no key.
+// DecodeGraphs returns the limits that the command puts on the CUDA graphs for decodes, and that have no key.
 func (c *Command) DecodeGraphs() deploy.DecodeGraphLimits {
+	if c.syntax == sglang {
+		return deploy.DecodeGraphLimits{Requests: c.largestSGLangGraph()}
+	}
+
 	fields := c.compilationFields()
 	return deploy.DecodeGraphLimits{
 		Requests: fields.size(decodeListField, decodeRequestsField),

@@ -18,6 +18,7 @@ type Graphs struct {
 }
 
 // DecodeGraphLimits holds vLLM's max_decode_cudagraph_capture_requests and max_decode_cudagraph_capture_tokens.
+// Under SGLang, Requests is the largest size in a list of graphs or in their JSON.
 type DecodeGraphLimits struct {
 	Requests, Tokens *int `json:",omitempty"` // nil: the default
 }

@@ -1,0 +1,30 @@
+package servercmd
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func TestSGLangsListsAndJSONGiveItsLargestDecodeGraph(t *testing.T) {
+	readConfig := func(string) ([]byte, error) { return []byte("cuda-graph-bs-decode: [1, 64, 2]"), nil }
+	for _, c := range []struct {
+		flags        string
+		wantRequests int // 0: the default
+	}{
+		{`--cuda-graph-bs-decode 1 32 8`, 32},
+		{`--cuda-graph-config '{"decode":{"max_bs":16}}'`, 16},
+		{`--cuda-graph-config '{"decode":{"max_bs":16}}' --cuda-graph-bs-decode 8`, 8},
+		{`--cuda-graph-config '{"decode":{"bs":[4, 2]}}' --cuda-graph-bs-decode 8`, 4},
+		{`--cuda-graph-config '{"decode":{"max_bs":16,"backend":"disabled"}}'`, 0},
+		{`--cuda-graph-config '{"prefill":{"max_bs":16}}'`, 0},
+		{`--config server.yaml`, 64},
+		{`--config server.yaml --cuda-graph-bs-decode 8`, 8},
+	} {
+		command, err := parseOne("sglang serve --model-path M "+c.flags, readConfig)
+
+		expect.NoError(t, err)
+		expect.Equal(t, c.flags, optional.Or(command.DecodeGraphs().Requests, 0), c.wantRequests)
+	}
+}
