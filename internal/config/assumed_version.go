@@ -1,10 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -28,7 +31,9 @@ func (r *fleetReader) assumeVersion(poolIndex int, source string) (version strin
 	switch {
 	case r.finalConfig.isSet(rulesKey):
 	case card != nil && card.Server != nil && card.Deployment.Backend == backend:
-		r.addRoutineNote("", format, source, backend, card.Deployment.Rules+" for the measured model", versionAdvice.Tail())
+		measured, _ := parseDescription(card.Description) // readCorrection reports an error
+		rules := cmp.Or(gjson.ParseBytes(measured.valuesByKey[rulesKey]).Str, card.Deployment.Rules)
+		r.addRoutineNote("", format, source, backend, rules+" for the measured model", versionAdvice.Tail())
 	case r.presetVersions[poolIndex] != "":
 		r.assumedVersion = r.presetVersions[poolIndex]
 		rules, _ := releases.RulesFor(backend, r.assumedVersion)
