@@ -324,7 +324,7 @@ func TestLiteLLMAsAGateway(t *testing.T) {
 
 // standIns returns a PATH with the real routers, and before them a shell script for each of some programs.
 func (s *loopbackRig) standIns(scripts map[string]string) string {
-	venv := installVirtualenv(s.T, "routers", "sglang-router==0.3.2", "vllm-router==0.1.17")
+	venv := installVirtualenv(s.T, "routers", "sglang-router==0.3.2", "vllm-router==0.2.0")
 	dir := s.TempDir()
 	for name, text := range scripts {
 		script := []byte("#!/bin/sh\n" + text + "\n")
