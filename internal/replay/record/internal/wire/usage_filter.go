@@ -80,10 +80,10 @@ func isCompleteResult(data []byte) bool {
 
 // isFromVLLM reports whether an event has a sign of vLLM. Its first chunk has prompt_token_ids, if only as null, and its
 // last event has its fingerprint (serving.py of its chat completions and of its completions).
-func isFromVLLM(event gjson.Result) bool {
-	return event.Get("prompt_token_ids").Exists() ||
-		event.Get("choices.0.prompt_token_ids").Exists() ||
-		strings.HasPrefix(event.Get("system_fingerprint").Str, "vllm-")
+func isFromVLLM(object gjson.Result) bool {
+	return object.Get("prompt_token_ids").Exists() ||
+		object.Get("choices.0.prompt_token_ids").Exists() ||
+		strings.HasPrefix(object.Get("system_fingerprint").Str, "vllm-")
 }
 
 // saysAnything is false for a choice with an empty delta, such as the one in LiteLLM's event with usage.
