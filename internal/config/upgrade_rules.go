@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -22,7 +23,7 @@ func (s *userServers) keysOfSGLang101() (ruleKeys []string) {
 	}
 
 	isOtherRelease := func(c *servercmd.Command) bool {
-		rules, _ := releases.RulesFor(c.Engine(), c.Version)
+		rules, _ := releases.RulesFor(c.Engine(), cmp.Or(c.Version, s.Version)) // the command of a report has none
 		return rules != sglang101Rules
 	}
 	for _, key := range s.commandRecord.Keys {

@@ -12,10 +12,11 @@ import (
 )
 
 func TestStoredServersKeepTheRulesOfTheirRelease(t *testing.T) {
-	for _, c := range []struct{ name, version, decodeVersion, keys, overridden, wantRules string }{
+	for _, c := range []struct{ name, version, reportedVersion, decodeVersion, keys, overridden, wantRules string }{
 		{name: "1.0.1", version: "1.0.1", keys: `"engine.rules"`, wantRules: "sglang-1.0.1"},
 		{name: "1.0.2", version: "1.0.2", keys: `"engine.rules"`, wantRules: "sglang-1.0"},
 		{name: "two releases", version: "1.0.1", decodeVersion: "1.0.2", keys: `"engine.rules"`, wantRules: "sglang-1.0"},
+		{name: "a report", reportedVersion: "1.0.1", keys: `"engine.rules"`, wantRules: "sglang-1.0.1"},
 		{name: "no version", wantRules: "sglang-1.0"},
 		{name: "the user's rules", version: "1.0.1", wantRules: "sglang-1.0"},
 		{name: "replaced rules", version: "1.0.1", keys: `"engine.rules"`, overridden: `"engine.rules"`, wantRules: "sglang-1.0"},
@@ -23,7 +24,7 @@ func TestStoredServersKeepTheRulesOfTheirRelease(t *testing.T) {
 		const pool = `{"role": %q, "program": "serve", "engine": "sglang", "version": %q, "arguments": ["--model-path", "M"]}`
 		pools := fmt.Sprintf(pool, "prefill", c.version) + "," + fmt.Sprintf(pool, "decode", cmp.Or(c.decodeVersion, c.version))
 		record := fmt.Sprintf(`{"keys": [%s], "servers": {"version": %q, "overridden": [%s], "fleet": {"pools": [%s]}}}`,
-			c.keys, c.version, c.overridden, pools)
+			c.keys, cmp.Or(c.reportedVersion, c.version), c.overridden, pools)
 		runFile := filepath.Join(t.TempDir(), "run.json")
 		runText := `{"schema": "reprise.run", "version": 1, "derived": [], "server_command": ` + record + `,
 			"config": {"engine": {"backend": "sglang", "rules": "sglang-1.0"}}}`
