@@ -117,6 +117,20 @@ func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
 	}
 }
 
+func TestFlagsThatPlaceRequestsOutsideThePolicyAreNamed(t *testing.T) {
+	f, err := ParseFleet("vllm serve M & vllm-router --session-affinity hard --pd-bypass-d-max-tokens 64 --port 1", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	translation, _ := f.Router.Translate("")
+
+	want := []string{"--pd-bypass-d-max-tokens", "--session-affinity"}
+	if got := slices.Sorted(slices.Values(translation.Unmodelled)); !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
 // Any text is refused, or gives pools that its router can be asked about.
 func FuzzFleet(f *testing.F) {
 	f.Add("vllm serve M & vllm-router --policy=cache_aware --cache-threshold $T --worker-urls http://a http://b")

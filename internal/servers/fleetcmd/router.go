@@ -54,6 +54,11 @@ func gatewayModes(sessionPolicy string) map[string]string {
 
 var gatewayLimitFlags = []string{"max-concurrent-requests", "rate-limit-", "enable-program-scheduling"}
 
+// vllmPlacementFlags keep a session on its worker, pair workers, or skip the prefill pool (vllm-router 0.2.0).
+var vllmPlacementFlags = []string{
+	"session-affinity", "prefill-session-affinity", "decode-session-affinity", "pd-pair", "pd-bypass-",
+}
+
 // routerPrograms follows RouterArgs of vllm-router 0.1.17 and sglang-router 0.3.2, and the arguments of
 // the router of vLLM's production stack.
 var routerPrograms = []*routerProgram{
@@ -65,7 +70,7 @@ var routerPrograms = []*routerProgram{
 		defaultPolicy:      "cache_aware",
 		modeByPolicy:       gatewayModes("consistent_hash"),
 		ranksFlag:          "intra-node-data-parallel-size",
-		unmodelledPrefixes: gatewayLimitFlags,
+		unmodelledPrefixes: slices.Concat(gatewayLimitFlags, vllmPlacementFlags),
 	},
 	{
 		name:               "sglang-router",
