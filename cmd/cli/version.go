@@ -15,7 +15,7 @@ import (
 // version and commit can be set at build time (-ldflags -X, as the Makefile does). The wheel takes its
 // version from this line.
 var (
-	version = "0.20.0"
+	version = "0.21.0.dev0"
 	commit  = ""
 )
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from . import hooks
 
-__version__ = "0.20.0"
+__version__ = "0.21.0.dev0"
 
 SERVER = "SGLang"
 """The server's name, for the linked modules."""

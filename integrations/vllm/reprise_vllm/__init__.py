@@ -15,7 +15,7 @@ from typing import Any
 
 from . import hooks
 
-__version__ = "0.20.0"
+__version__ = "0.21.0.dev0"
 
 SERVER = "vLLM"
 """The server's name, for the modules that the SGLang plug-in links to."""
