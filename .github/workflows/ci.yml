@@ -5,19 +5,25 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  workflow_call:
+    inputs:
+      release:
+        description: Run the release tier, as for a tag
+        type: boolean
 
 permissions:
   contents: read
 
-# Below the lanes' timeout-minutes, so that .ci/run stops a step that hangs and prints its log.
 env:
+  # Below the lanes' timeout-minutes, so that .ci/run stops a step that hangs and prints its log.
   CI_TIMEOUT: 60m
+  TIER: ${{ (inputs.release || github.ref_type == 'tag') && 'release' || '' }}
 
 # go.mod names the oldest Go that works. The current release has the security patches.
 jobs:
   go:
     runs-on: ubuntu-latest
-    timeout-minutes: 75
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
@@ -29,12 +35,12 @@ jobs:
       # Naming the shell turns on pipefail. A step that lacks a tool passes, so the log is checked too.
       - shell: bash
         run: |
-          .ci/run go | tee "$RUNNER_TEMP/ci.log"
+          .ci/run ${TIER:+"$TIER"} go | tee "$RUNNER_TEMP/ci.log"
           ! grep -E '^(lint|packages): skipped: ' "$RUNNER_TEMP/ci.log"
 
   engines:
     runs-on: ubuntu-latest
-    timeout-minutes: 75
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
@@ -49,9 +55,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3 # installs the llama.cpp of the step e2e
       - shell: bash
         run: |
-          .ci/run engines | tee "$RUNNER_TEMP/ci.log"
+          .ci/run ${TIER:+"$TIER"} engines | tee "$RUNNER_TEMP/ci.log"
           ! grep -E '^(integrations|site|e2e|reference|launch|report): skipped: ' "$RUNNER_TEMP/ci.log"
-      - uses: actions/upload-artifact@v6
+      - if: env.TIER == 'release'
+        uses: actions/upload-artifact@v6
         with:
           name: site
           path: bin/site

@@ -91,19 +91,21 @@ func TestAPatternThatMatchesNoTestFails(t *testing.T) {
 	err := runTests(t.TempDir(), []string{"-vet=off", "-run", "TestRenamed", "../slow"})
 	expect.Says(t, "the error", err, "starts no test")
 
-	err = runTests(t.TempDir(), []string{"-vet=off", "-run", "TestEveryRacedTestExists", "."})
+	err = runTests(t.TempDir(), []string{"-vet=off", "-run", "TestEveryListedTestExists", "."})
 	expect.NoError(t, err)
 }
 
-// "go test" passes if a pattern matches nothing, so a renamed test would leave the race detector unnoticed.
-func TestEveryRacedTestExists(t *testing.T) {
+// "go test" passes if a pattern matches nothing, so a renamed test would leave the race detector or its tier unnoticed.
+func TestEveryListedTestExists(t *testing.T) {
 	module := os.DirFS("../../..")
 	declared, err := declaredTests(module)
 	expect.NoError(t, err)
-	list, err := fs.ReadFile(module, ".ci/raced-tests")
+	racedTests, err := fs.ReadFile(module, ".ci/raced-tests")
+	expect.NoError(t, err)
+	slowTests, err := fs.ReadFile(module, ".ci/slow-e2e-tests")
 	expect.NoError(t, err)
 
-	for line := range strings.Lines(string(list)) {
+	for line := range strings.Lines(string(racedTests) + string(slowTests)) {
 		name := strings.TrimSpace(line)
 		if name == "" || strings.HasPrefix(name, "#") {
 			continue
@@ -113,7 +115,7 @@ func TestEveryRacedTestExists(t *testing.T) {
 			_, err := fs.Stat(module, "cmd/cli/testdata/script/"+script+".txtar")
 			expect.NoError(t, err)
 		} else {
-			expect.Equal(t, name+" exists", slices.Contains(declared, testID(name)), true)
+			expect.Equal(t, name+" exists", slices.Contains(declared, testID(name).topLevel()), true)
 		}
 	}
 }
