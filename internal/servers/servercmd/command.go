@@ -37,6 +37,7 @@ type Command struct {
 	env               map[string][]script.Word
 	exportedVariables map[string]bool // the variables that are not local to the script
 	isPasted          bool            // from text that the user can complete, not from a container
+	isConfigFile      bool            // holds the entries of --config, each of which is a flag with its values
 	isReported        bool            // from a server's report, of which only some settings were kept
 	isRestored        bool            // from a [Stored], which has only a launch script's variables
 	readFile          func(path string) ([]byte, error)

@@ -2,7 +2,6 @@ package servercmd
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -27,7 +26,7 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 		return err
 	}
 
-	fromFile := &Command{syntax: c.syntax, flagValues: map[string]string{}, isPasted: true}
+	fromFile := &Command{syntax: c.syntax, flagValues: map[string]string{}, isConfigFile: true, isPasted: true}
 	spellings := c.syntax.spellings()
 	for _, e := range entries {
 		option := strings.ReplaceAll(fmt.Sprint("--", e.Key), "_", "-")
@@ -35,16 +34,8 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 			continue
 		}
 
-		args := configEntryArgs(option, e.Value)
-		if items, isList := e.Value.([]any); isList && option == "--"+c.syntax.adapters.listFlag {
-			list, _ := json.Marshal(items) // a list that is not JSON has no items
-			args = optionWith(option, jsonItems(string(list))...)
-		}
-		if option == "--"+sglangGraphListFlag { // its largest item counts, not its first
-			args = configEntryArgs(option, fmt.Sprint(e.Value))
-		}
-		if err := fromFile.applyArgs(spellings, plainWords(args...)); err != nil {
-			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // drop the word, which has no position
+		if err := fromFile.applyConfigEntry(spellings, configEntryArgs(option, e.Value)); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
 		}
 	}
 
@@ -76,19 +67,47 @@ func parseYAMLMapping(file string, text []byte) (entries yaml.MapSlice, err erro
 	return entries, nil
 }
 
-// configEntryArgs writes an entry of the file as on a command line.
-func configEntryArgs(option string, value any) []string {
-	switch v := value.(type) {
-	case nil:
+// applyConfigEntry reads the words of one entry, all of which must belong to its flag.
+func (c *Command) applyConfigEntry(spellings map[string]flagSpelling, args []string) error {
+	if len(args) == 0 {
 		return nil
-	case []any:
-		if len(v) == 0 {
-			return nil
-		}
-		value = v[0]
-	case map[string]any:
-		text, _ := json.Marshal(v) // the flag rejects an empty text
-		value = string(text)
 	}
-	return []string{fmt.Sprint(option, "=", value)}
+
+	words := plainWords(args...)
+	if !isFlag(words[0]) {
+		return usererr.New("a key is not the name of a flag").
+			Remedy(`Write one flag on each line, such as "max-num-seqs: 256".`)
+	}
+
+	option, numWords, err := c.applyFlag(spellings, words, "the previous key")
+	if err == nil && numWords < len(words) {
+		return usererr.New("%s takes no list", option).Remedy("Write one value, and put quotes around it if it is JSON.")
+	}
+	return err
+}
+
+// configEntryArgs writes an entry of the file as on a command line. Each item of a list is a word of its own
+// (load_config_file in vLLM, ConfigArgumentMerger in SGLang).
+func configEntryArgs(option string, value any) []string {
+	items, isList := value.([]any)
+	switch {
+	case value == nil:
+		return nil
+	case !isList:
+		return []string{option + "=" + configValueText(value)}
+	}
+
+	var texts []string
+	for _, item := range items {
+		texts = append(texts, configValueText(item))
+	}
+	return optionWith(option, texts...)
+}
+
+func configValueText(value any) string {
+	if object, isObject := value.(map[string]any); isObject {
+		text, _ := json.Marshal(object) // the flag rejects an empty text
+		return string(text)
+	}
+	return fmt.Sprint(value)
 }

@@ -147,7 +147,7 @@ func (c *Command) chooseFlag(option string, matches []flagSpelling) (flagSpellin
 	f := &flagSpec{kind: kindList}
 
 	// The model may follow, so the unknown flag must not swallow all the words after it.
-	if !c.hasModel() {
+	if !c.hasModel() && !c.isConfigFile {
 		f.kind = kindWord
 		if togglePrefix.MatchString(option) {
 			f.kind = kindToggle
