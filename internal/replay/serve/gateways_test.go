@@ -253,16 +253,7 @@ func TestGatewaysInFrontOfSGLang(t *testing.T) {
 
 // offlineLiteLLM keeps LiteLLM 1.117 from downloading anything by itself (litellm_core_utils/offline_mode.py), and
 // vetoes its telemetry (proxy/telemetry/settings.py).
-// An environment that was installed for an earlier pin knows only the LITELLM_LOCAL variables.
-var offlineLiteLLM = []string{
-	"LITELLM_OFFLINE_MODE=true",
-	"LITELLM_TELEMETRY_DISABLED=true",
-	"LITELLM_LOCAL_MODEL_COST_MAP=True",
-	"LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS=True",
-	"LITELLM_LOCAL_AUTOROUTER_PRESETS=True",
-	"LITELLM_LOCAL_BLOG_POSTS=True",
-	"LITELLM_LOCAL_POLICY_TEMPLATES=True",
-}
+var offlineLiteLLM = []string{"LITELLM_OFFLINE_MODE=true", "LITELLM_TELEMETRY_DISABLED=true"}
 
 // liteLLM starts a proxy that has the worker's model under the names of two providers, under a wildcard, and as
 // "limited" for one request at a time. It passes a refusal on at once.
