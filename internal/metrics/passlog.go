@@ -73,6 +73,14 @@ func (l *PassLog) End(pass int) float64 {
 	return l.chunks[i/logChunkLen].endsMs[i%logChunkLen]
 }
 
+// Postpone makes the passes from a given one on end no earlier than ms.
+func (l *PassLog) Postpone(from int, ms float64) {
+	for i := from - l.basePass; i < l.numPasses-l.basePass; i++ {
+		endMs := &l.chunks[i/logChunkLen].endsMs[i%logChunkLen]
+		*endMs = max(*endMs, ms)
+	}
+}
+
 // Pin keeps a pass, and all after it, until Unpin.
 func (l *PassLog) Pin(pass int) { l.chunks[(pass-l.basePass)/logChunkLen].pins++ }
 

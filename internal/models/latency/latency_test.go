@@ -112,7 +112,7 @@ func TestFixedChargesOnlyForActivePhases(t *testing.T) {
 		{Pass{DecodeSeqs: 2, DecodeNew: 2, DecodeContext: 9}, Duration{DecodeMs: 3}},
 		{
 			Pass{PrefillSeqs: 1, PrefillNew: 9, DecodeSeqs: 2, DecodeNew: 2, DecodeContext: 9},
-			Duration{7, 3},
+			Duration{PrefillMs: 7, DecodeMs: 3},
 		},
 	} {
 		if got, err := m.Cost(&c.pass); err != nil || got != c.want {
@@ -150,7 +150,7 @@ func TestDecodeSpeedupCountsOnTopOfSpeedup(t *testing.T) {
 	p.PoolTokens = 24
 
 	raw, _ := Polynomial{}.Cost(p)
-	want := Duration{referenceRound(raw.PrefillMs, 2), referenceRound(raw.DecodeMs, 3)}
+	want := Duration{PrefillMs: referenceRound(raw.PrefillMs, 2), DecodeMs: referenceRound(raw.DecodeMs, 3)}
 	if got, err := mustNew(t, s).Cost(p); err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}
@@ -222,9 +222,11 @@ func TestPricesDoNotAllocate(t *testing.T) {
 // fakeModel is a model that returns preset prices.
 type fakeModel struct{ prefillMs, decodeMs float64 }
 
-func (fakeModel) Name() string                   { return "raw" }
-func (fakeModel) Needs() Detail                  { return Rows }
-func (r fakeModel) Cost(*Pass) (Duration, error) { return Duration{r.prefillMs, r.decodeMs}, nil }
+func (fakeModel) Name() string  { return "raw" }
+func (fakeModel) Needs() Detail { return Rows }
+func (r fakeModel) Cost(*Pass) (Duration, error) {
+	return Duration{PrefillMs: r.prefillMs, DecodeMs: r.decodeMs}, nil
+}
 func (r fakeModel) Decodes(_ *Pass, dst []float64) error {
 	for i := range dst {
 		dst[i] = r.decodeMs

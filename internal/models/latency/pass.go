@@ -114,9 +114,14 @@ func (p *Pass) Advance(n int64) {
 // separately, prefill first. A model that does not distinguish them leaves DecodeMs 0.
 type Duration struct {
 	PrefillMs, DecodeMs float64
+
+	// LaunchMs is the time for which the scheduler's own thread launches a pass with prompts, or 0. That thread can
+	// neither schedule nor hand out tokens meanwhile. WaitMs is the time for which the GPU waits for the launches if
+	// the pass runs alone. Both are included in PrefillMs.
+	LaunchMs, WaitMs float64
 }
 
-// Ms returns the sum of both parts.
+// Ms returns the time of the pass if it runs alone.
 func (d Duration) Ms() float64 { return d.PrefillMs + d.DecodeMs }
 
 // Detail is the level of detail that a model needs about a pass.

@@ -40,7 +40,7 @@ func TestAPassSumsWhatItsWindowCovers(t *testing.T) {
 type perToken struct{ Fixed }
 
 func (perToken) Cost(p *Pass) (Duration, error) {
-	return Duration{float64(p.PrefillNew), float64(p.DecodeContext + p.Padded)}, nil
+	return Duration{PrefillMs: float64(p.PrefillNew), DecodeMs: float64(p.DecodeContext + p.Padded)}, nil
 }
 
 func (perToken) Decodes(first *Pass, dst []float64) error {
@@ -59,7 +59,7 @@ type rankSumModel struct{ perToken }
 func (m rankSumModel) Step(ranks []Pass) (all Duration, err error) {
 	for i := range ranks {
 		d, _ := m.Cost(&ranks[i])
-		all = Duration{all.PrefillMs + d.PrefillMs, all.DecodeMs + d.DecodeMs}
+		all = Duration{PrefillMs: all.PrefillMs + d.PrefillMs, DecodeMs: all.DecodeMs + d.DecodeMs}
 	}
 	return all, nil
 }

@@ -86,6 +86,10 @@ func (s *scaledModel) scaleAndRound(d Duration, p *Pass) (_ Duration, err error)
 	if err != nil {
 		return d, s.wrapError("prefill", p, err)
 	}
+	if d.LaunchMs > 0 { // neither part exceeds PrefillMs, so neither can fail
+		d.LaunchMs, _ = divideAndRound(d.LaunchMs, s.prefillSpeedup)
+		d.WaitMs, _ = divideAndRound(d.WaitMs, s.prefillSpeedup)
+	}
 
 	d.DecodeMs, err = divideAndRound(d.DecodeMs, s.decodeSpeedup)
 	if err != nil {

@@ -243,6 +243,7 @@ func (l *Loader) setupBy(rules setupRules, s latency.Settings, d latency.Deploym
 	if err != nil {
 		return setup, settingError("engine", engineName, err)
 	}
+	setup.PaddingSkipsExperts = paddingSkipsExperts(d, &setup)
 	setup.PromptGraphTokens = promptGraphTokens(s, d, &setup)
 	if d.GraphTokens > 0 && setup.Engine.Piecewise {
 		setup.GraphTokens, setup.PromptGraphTokens = &d.GraphTokens, &d.PromptGraphTokens

@@ -36,6 +36,21 @@ func (s *Setup) moeBackend() string {
 	return ""
 }
 
+// RoutesInKernel reports whether vLLM's kernel for the experts also chooses them, in place of vLLM's router. Such are
+// TensorRT-LLM's kernels, and OpenAI's Triton kernels for gpt-oss (vLLM 0.36, FusedMoEExpertsMonolithic, and
+// _get_priority_backends_for_gpt_oss).
+func (s *Setup) RoutesInKernel() bool {
+	isGPTOSS := s.Deployment.Model.Type == "gpt_oss" && s.Deployment.Weights[arch.Experts] == precision.MXFP4
+	switch s.GPU.Generation {
+	case "blackwell":
+		backend := s.moeBackend()
+		return backend == "" || backend == "trtllm" || (backend == "triton" && isGPTOSS)
+	case "hopper":
+		return isGPTOSS && (s.MoEBackend == "" || s.MoEBackend == "triton")
+	}
+	return false
+}
+
 // scalesByChannel reports whether a model's fp8 checkpoint has a scale for each channel, as those of
 // GLM-4.5 to 4.7 and llm-compressor's FP8-dynamic have. FlashInfer's kernels do not support such scales
 // (vLLM 0.35, _supports_quant_scheme in fused_moe/experts).

@@ -1,6 +1,7 @@
 package roofline
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"sync"
@@ -21,6 +22,13 @@ type Setup struct {
 	Engine     Engine
 	Tables     *kernel.Tables
 	Factors    Factors
+	// LaunchScale, unless 0, multiplies the host's time to launch a pass without graphs.
+	LaunchScale float64
+	// PiecesScale is the host's time to launch a pass with prompts in piecewise graphs, as a fraction of the time
+	// without graphs and without LaunchScale.
+	PiecesScale float64
+	// PaddingSkipsExperts is set if the rows that pad a pass are routed to no expert.
+	PaddingSkipsExperts bool
 	// Measured, if set, gives the times of the operators that it covers. The others use the laws in Tables.
 	Measured Measured
 	// Error briefly describes the model's accuracy, or is "" if that is unknown.
@@ -85,6 +93,10 @@ type Model struct {
 	promptGraphTokens int64 // tokens of the largest pass with prompts that runs in graphs
 	isVLLM, isSGLang  bool  // the family of the engine
 
+	launchScale, piecesScale float64
+	schedulerLaunches        bool // one thread schedules the passes and launches their kernels
+	paddingSkipsExperts      bool
+
 	hostTime         hostTime
 	hostCost         hostCost
 	launchLayers     float64
@@ -93,7 +105,7 @@ type Model struct {
 	drafter          *draftModel // nil without a draft model
 	tokenMemo        memo        // tokenMs, by padded tokens
 	headMemo         memo        // headMs, by sampled tokens
-	decodeExpertMemo memo        // decodeExpertMs, by padded tokens
+	decodeExpertMemo memo        // decodeExpertMs, by routed tokens
 
 	decodeExchangeMemo, promptExchangeMemo memo // exchangeMs of a batch, by the tokens sent
 	decodeMessageMemo                      memo // decodeMessagesMs; nil if attention has no collectives
@@ -143,6 +155,11 @@ func newWithGraphs(s Setup, graphs verifyGraphs) (*Model, error) {
 	m.presetGraphTokens = int64(s.Engine.GraphTokens)
 	m.promptGraphTokens = int64(engine.promptGraphTokens(s.PromptGraphTokens))
 	m.twoBatches = s.TwoBatches && m.deployment.Exchanging() && m.deployment.Exchange != work.Gather
+	m.paddingSkipsExperts = s.PaddingSkipsExperts
+
+	// With one GPU, vLLM's worker lives in the scheduler's process and thread (UniProcExecutor.collective_rpc).
+	m.schedulerLaunches = m.isVLLM && m.deployment.Layout.GPUs() == 1
+	m.launchScale, m.piecesScale = cmp.Or(s.LaunchScale, 1), s.PiecesScale
 
 	m.hostTime, m.launchLayers = newHostTime(&s), launchLayers(m.deployment.Model)
 	m.hostCost = m.hostTime.calibratedCost(&m.factors)

@@ -15,8 +15,9 @@ type stepState struct {
 	isPadded      bool // the ranks compute [latency.Pass.Padded] tokens
 	maxRankTokens int64
 	numBatches    float64 // 2 under two-batch overlap, otherwise 1
-	// Tokens of all ranks as the expert layers see them, padding included.
+	// Tokens of all ranks that enter the expert layers. Padding counts as decode tokens.
 	prefillTokens, decodeTokens int64
+	routedDecodeTokens          int64 // those of decodeTokens that are routed to experts
 	exchangeMs                  float64
 
 	expertIDs *latency.Routed // recorded ids of all ranks, or nil if unknown
@@ -88,6 +89,12 @@ func (m *Model) addRank(st *stepState, p *latency.Pass) {
 	st.prefillTokens += prefill
 	st.decodeTokens += tokens - prefill
 	st.maxRankTokens = max(st.maxRankTokens, tokens)
+
+	if m.paddingSkipsExperts {
+		st.routedDecodeTokens += p.DecodeNew
+	} else {
+		st.routedDecodeTokens += tokens - prefill
+	}
 }
 
 // setExchangeMs must be called after all ranks have been added to the step.
@@ -141,25 +148,25 @@ func (st *stepState) tokensPerBatch(tokens int64) int64 {
 	return tokens
 }
 
-// tokensPerRank returns the mean number of prefill and decode tokens of a rank in one batch.
+// tokensPerRank returns the mean number of prefill and decode tokens that a rank routes to experts in one batch.
 func (st *stepState) tokensPerRank() (prefill, decode float64) {
 	n := float64(st.numRanks) * st.numBatches
-	return float64(st.prefillTokens) / n, float64(st.decodeTokens) / n
+	return float64(st.prefillTokens) / n, float64(st.routedDecodeTokens) / n
 }
 
 // stepExpertMs returns the time of the expert layers, which run once for each batch,
 // over the tokens of all ranks.
 func (m *Model) stepExpertMs(st *stepState) float64 {
 	switch {
-	case m.expertCost == nil || st.prefillTokens+st.decodeTokens == 0:
+	case m.expertCost == nil || st.prefillTokens+st.routedDecodeTokens == 0:
 		return 0
 	case st.numBatches > 1: // the recorded ids do not say in which batch a token is
 		return 2 * m.expertMs(st.tokensPerRank())
 	case st.expertIDs != nil && m.deployment.Placement != nil:
 		prefill, decode := st.tokensPerRank()
 		return m.placedExpertMs(prefill, decode, st.expertIDs)
-	case !st.hasPrompts && st.decodeTokens%st.numRanks == 0:
-		return m.decodeExpertMemo.getOrCompute(st.decodeTokens/st.numRanks, m.decodeExpertMs)
+	case !st.hasPrompts && st.routedDecodeTokens%st.numRanks == 0:
+		return m.decodeExpertMemo.getOrCompute(st.routedDecodeTokens/st.numRanks, m.decodeExpertMs)
 	}
 	return m.expertMs(st.tokensPerRank())
 }
@@ -173,11 +180,11 @@ func (m *Model) stepDuration(st *stepState, ms float64) latency.Duration {
 	if !st.hasNoOverheads() {
 		ms = m.withExchange(st, ms)
 	}
+	if st.hasPrompts {
+		return m.promptDuration(st, ms)
+	}
 	if !st.usesFullGraph {
 		ms = m.withLaunches(st, ms)
-	}
-	if st.hasPrompts {
-		return latency.Duration{PrefillMs: ms}
 	}
 	return latency.Duration{DecodeMs: ms}
 }

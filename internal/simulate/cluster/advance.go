@@ -31,7 +31,7 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 		}
 
 		eventMs, passEnds := in.nextEventMs()
-		if eventMs > tMs || (eventMs == tMs && !passEnds) { // a submission at tMs waits for Start
+		if eventMs > tMs || (eventMs == tMs && !passEnds) { // scheduling at tMs waits for Start
 			break
 		}
 
@@ -173,8 +173,12 @@ func (in *Instance) NextMs() float64 {
 // The answer depends on the time of the lookup, so the scheduler of such an instance must not run late.
 func (in *Instance) queriesTiers() bool { return in.tiers != nil && in.tiers.canLoad() }
 
-// nextEventMs returns the end of the oldest pass in flight, or else the time of the next submission.
+// nextEventMs returns the end of a launch that the scheduler waits for, or else the end of the oldest pass in flight, or
+// else the time of the next submission.
 func (in *Instance) nextEventMs() (ms float64, passEnds bool) {
+	if in.timeline.isLaunching() {
+		return in.timeline.launchedMs, false
+	}
 	if in.timeline.inFlight() > 0 {
 		return in.timeline.oldestEndMs(), true
 	}
@@ -198,9 +202,9 @@ func (in *Instance) completePasses(n int) {
 	in.applyEffects(t.nowMs)
 }
 
-// runScheduler schedules passes now until the timeline is full or the engine produces no pass, as vLLM's
-// EngineCore.step_with_batch_queue fills its batch queue. If only decode passes follow, it commits them as a stretch,
-// which moves the clock toward untilMs.
+// runScheduler schedules passes now until the timeline is full, a launch takes time, or the engine produces no pass, as
+// vLLM's EngineCore.step_with_batch_queue fills its batch queue. If only decode passes follow, it commits them as a
+// stretch, which moves the clock toward untilMs.
 func (in *Instance) runScheduler(untilMs float64) {
 	timeline := &in.timeline
 	timeline.schedulerDue = false
@@ -213,7 +217,7 @@ func (in *Instance) runScheduler(untilMs float64) {
 		in.engine.Submit(r)
 	}
 
-	for in.err == nil && !timeline.full() {
+	for in.err == nil && !timeline.full() && !timeline.isLaunching() {
 		if in.commitStretch(untilMs) {
 			continue
 		}

@@ -113,7 +113,7 @@ const (
 // it returns the earliest time at which the rounds can end. That time is only a lower bound, and need not be an event.
 func (in *Instance) nextVisitMs() float64 {
 	t := &in.timeline
-	midPass := !t.schedulerDue && t.inFlight() > 0 && !t.hasZeroLengthPass()
+	midPass := !t.schedulerDue && t.inFlight() > 0 && !t.hasZeroLengthPass() && !t.isLaunching()
 	expectsWork := in.handoffQueue.needsPolling() || in.inbound.inbox.len() > 0
 	if !midPass || expectsWork {
 		return in.NextMs()

@@ -11,6 +11,9 @@ import (
 //
 // Passes [0, numCompleted) have had their results applied, and [numCompleted, numScheduled) are in flight. They run
 // back to back, so pass i + maxInFlight is scheduled when pass i ends, unless the engine has nothing to do.
+//
+// If the scheduler's thread launches the passes itself, the host has a clock beside the GPU's; see [timeline.launch].
+// A pass then ends when the host hands out its results, which may be later than the GPU has computed them.
 type timeline struct {
 	nowMs        float64 // time of the last event
 	schedulerDue bool    // the scheduler must run at nowMs
@@ -21,6 +24,7 @@ type timeline struct {
 	afterLastSingle int             // 1 + the number of the last pass from addPass; later passes belong to stretches
 	passLog         metrics.PassLog // the end of each scheduled pass
 	endMs           float64         // end of the last scheduled pass
+	launchedMs      float64         // end of the last launch that has kept the scheduler's thread busy
 	pipeline        *pipeline       // pipeline parallelism; nil if passes do not overlap
 
 	passOverheadMs float64 // CPU time that is added to each pass
@@ -32,7 +36,7 @@ type timeline struct {
 }
 
 func newTimeline(e *Equipment) timeline {
-	t := timeline{nowMs: math.Inf(-1), maxInFlight: e.Rank.Depth(), passOverheadMs: e.HostMs}
+	t := timeline{nowMs: math.Inf(-1), launchedMs: math.Inf(-1), maxInFlight: e.Rank.Depth(), passOverheadMs: e.HostMs}
 	if e.Stages > 1 && t.maxInFlight > 1 { // passes overlap only if several can be in flight
 		t.pipeline = &pipeline{make([]float64, e.Stages)}
 	}
@@ -44,6 +48,10 @@ func (t *timeline) inFlight() int { return t.numScheduled - t.numCompleted }
 
 // full reports whether no pass can be scheduled before the oldest one ends.
 func (t *timeline) full() bool { return t.inFlight() >= t.maxInFlight }
+
+// isLaunching reports whether there is room for another pass, but the scheduler's thread is still launching the last.
+// The end of that launch is then the next event.
+func (t *timeline) isLaunching() bool { return t.launchedMs > t.nowMs && !t.full() }
 
 // oldestEndMs returns when the oldest pass in flight ends. There must be one.
 func (t *timeline) oldestEndMs() float64 { return t.passLog.End(t.numCompleted) }
@@ -88,16 +96,34 @@ func (t *timeline) markBusy() (startMs float64) {
 func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float64) {
 	lastMs := t.endMs
 	startMs = t.markBusy()
-	if t.pipeline == nil {
-		t.endMs = t.passEndMs(startMs, cost)
-	} else { // passes overlap in a pipeline, but startMs shows each as starting no earlier than the end of the last
+	switch {
+	case t.pipeline != nil: // passes overlap, but startMs shows each as starting no earlier than the end of the last
 		t.endMs = t.pipeline.add(max(t.nowMs, t.hangEndMs), t.passEndMs(0, cost), lastMs)
+	case cost.LaunchMs > 0 && t.maxInFlight > 1:
+		t.endMs = t.launch(startMs, cost)
+	default:
+		t.endMs = t.passEndMs(startMs, cost)
 	}
 
 	t.passLog.Append(t.endMs, int32(continued))
 	t.numScheduled++
 	t.afterLastSingle = t.numScheduled
 	return startMs
+}
+
+// launch returns the end of a pass that the scheduler's thread launches from now on, and that the GPU can begin at
+// startMs. The pass needs the GPU's own time from that start, and ends no earlier than it would on an idle GPU.
+//
+// The thread takes the results of earlier passes only after the launch (vLLM's EngineCore.step_with_batch_queue), so
+// the passes in flight end no earlier than that.
+func (t *timeline) launch(startMs float64, cost latency.Duration) (endMs float64) {
+	fromMs := max(t.nowMs, t.hangEndMs)
+	t.launchedMs = fromMs + float64(max(1, t.slowdown)*cost.LaunchMs)
+	t.passLog.Postpone(t.numCompleted, t.launchedMs)
+
+	aloneEndMs := t.passEndMs(fromMs, cost)
+	cost.PrefillMs -= cost.WaitMs
+	return max(t.passEndMs(startMs, cost), aloneEndMs, t.launchedMs)
 }
 
 // addStretch appends planned passes, after a call of markBusy. More than maxInFlight passes may then be in flight,
@@ -137,12 +163,15 @@ func (t *timeline) toEndTimes(startMs float64, passes []float64) {
 	}
 }
 
-// hang delays the passes in flight by ms, and lets no pass start before nowMs + ms.
+// hang delays the passes in flight and their launch by ms, and lets no pass start before nowMs + ms.
 func (t *timeline) hang(nowMs, ms float64) {
 	t.hangEndMs = nowMs + ms
 	if t.inFlight() > 0 {
 		t.passLog.Delay(t.numCompleted, ms)
 		t.endMs += ms
+	}
+	if t.launchedMs > t.nowMs {
+		t.launchedMs += ms
 	}
 }
 

@@ -126,5 +126,8 @@ func (d *Deployment) TimedServer() latency.Deployment {
 	server := d.Server()
 	graphs := d.Graphs()
 	server.GraphTokens, server.PromptGraphTokens = graphs.Tokens, graphs.PromptTokens
+	if server.Backend == "vllm" {
+		server.Version = d.Facts.Version
+	}
 	return server
 }
