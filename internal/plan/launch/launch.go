@@ -76,6 +76,8 @@ type Script struct {
 	Router string
 	// SessionHeader is the header by which a router of the script keeps a session on a server, or "".
 	SessionHeader string
+	// ScaleOut says what vLLM's flag for the router opens, or is "" if the script does not add that flag.
+	ScaleOut string
 	// Missing holds a sentence for each way in which the script falls short of the simulated fleet.
 	Missing []string
 	// Starts reports whether the script has a command for each pool. Otherwise it starts nothing.
@@ -302,6 +304,7 @@ func (w *scriptWriter) buildRouters() {
 		w.keepsUserRouter = w.keepsUserRouter || line.KeepsOwn
 		w.Script.SessionHeader = cmp.Or(w.Script.SessionHeader, line.SessionHeader)
 		w.addMissing(line.Missing...)
+		w.enableScaleOut(bucket, line.Gateway)
 		if line.Summary != "" && !slices.Contains(summaries, line.Summary) {
 			summaries = append(summaries, line.Summary)
 		}

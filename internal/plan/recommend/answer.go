@@ -36,7 +36,8 @@ type Answer struct {
 	autoscaled   *autoscale.Result // nil unless a tuned autoscaler is recommended, or today's stays
 	today        *search.Outcome   // the run of Baseline
 
-	holdsAtUsualUtilization bool // see [launch.Fleet]
+	holdsAtUsualUtilization bool   // see [launch.Fleet]
+	scaleOutStep            string // see [describeScaleOutStep]
 }
 
 // Summary returns the summary of the recommended fleet's run, with the findings of the whole answer.
@@ -410,6 +411,10 @@ func (s *Study) robustnessSteps(
 	steps = append(steps,
 		func(ctx context.Context) (_ metrics.Findings, err error) {
 			answer.holdsAtUsualUtilization, err = holdsAtUsualUtilization(ctx, settled, sized)
+			return nil, err
+		},
+		func(ctx context.Context) (_ metrics.Findings, err error) {
+			answer.scaleOutStep, err = describeScaleOutStep(ctx, predicted.Space().Scope(), best.Point)
 			return nil, err
 		},
 		func(ctx context.Context) (metrics.Findings, error) {

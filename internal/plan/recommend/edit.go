@@ -68,6 +68,9 @@ func editDeployment(scope *space.Scope, best *search.Outcome, answer *Answer) (f
 			editor.addManualStep("%s", step)
 		}
 	}
+	if answer.scaleOutStep != "" {
+		editor.addManualStep("%s", answer.scaleOutStep)
+	}
 	if r := editor.files.Router; r != nil && r.Outgrown(best.InFlight()) != "" {
 		editor.addManualStep("%s", r.Outgrown(best.InFlight()))
 	}
@@ -172,6 +175,10 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 
 	revision, err := userPool.Command().Changes(model, settings, engines)
 	target.Changes = revision.Changes
+	if e.hiddenPrompts(i) != servercmd.HidesNone && e.requiresKey(i) {
+		target.Changes = append(target.Changes, enableScaleOut)
+	}
+
 	for _, key := range revision.Flagless {
 		// Some keys only describe the servers to the simulator, so the user has nothing to set for them.
 		isFixedLatency := strings.HasPrefix(key, "latency.") &&

@@ -127,6 +127,7 @@ func writeScript(scope *space.Scope, best *search.Outcome, answer *Answer) (find
 	answer.launchScript = script.Text
 	answer.Router = script.Router
 	answer.SessionHeader = script.SessionHeader
+	answer.ScaleOut = script.ScaleOut
 	answer.Command = script.Single
 	answer.ServerCommand = script.Server
 	answer.Speculates = slices.ContainsFunc(best.Point.Plan.Pools, func(p simulate.Pool) bool {

@@ -90,6 +90,8 @@ type RouterLine struct {
 	Summary string // its program and policies, and what clients must send
 	// SessionHeader is the header in which clients must name their session, or "" if no policy reads one.
 	SessionHeader string
+	// Gateway is the program that the command starts, as a value of cluster.router.gateway.
+	Gateway string
 
 	// Missing holds sentences on how the command falls short of the simulated router.
 	Missing []string
@@ -128,6 +130,7 @@ func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *R
 	}
 
 	gateway := line.chooseGateway(routes, userRouter)
+	line.Gateway = gateway
 	program := gatewayProgram(gateway)
 	line.KeepsOwn = userRouter != nil && userRouter.program == program
 	policies := line.policyArgs(program, routes)

@@ -60,6 +60,8 @@ func (c *Command) Describe(change Change) string {
 		return "remove --" + change.Name
 	case old != "" && change.Value != "":
 		return fmt.Sprintf("%s %s → %s", change.Option, old, script.Show(change.Value))
+	case change.Name == ScaleOutFlag:
+		return "add " + change.Word() + ": it " + ScaleOutEffect
 	}
 	return "add " + change.Word()
 }

@@ -47,7 +47,7 @@ func (l *Line) copyEnvironment(c *Command) {
 				masked = l.variables.placeholderFor(name, name, value)
 			}
 			l.environment = append(l.environment, [2]string{name, masked})
-			if name == "VLLM_API_KEY" {
+			if name == vllmKeyVariable {
 				l.Key = cmp.Or(l.Key, masked)
 			}
 		case !isSecret(name) && shellName.MatchString(name) && c.isForServer(name, variables[name]):

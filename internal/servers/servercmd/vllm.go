@@ -230,7 +230,7 @@ var vllm = &engineSyntax{
 			`api-key served-model-name allowed-media-domains ignore-patterns collect-detailed-traces`),
 		harmlessFlags(kindToggle, `headless grpc trust-remote-code trust-request-chat-template enable-auto-tool-choice allow-credentials
 			exclude-tools-when-tool-choice-none return-tokens-as-token-ids skip-tokenizer-init use-tqdm-on-load enable-ssl-refresh
-			release-weight-page-cache
+			release-weight-page-cache enable-scale-out
 			enable-prompt-tokens-details enable-force-include-usage enable-per-request-metrics enable-server-load-tracking
 			enable-tokenizer-info-endpoint enable-request-id-headers disable-fastapi-docs enable-offline-docs enable-sleep-mode
 			disable-log-stats enable-log-requests enable-log-outputs enable-log-deltas log-error-stack disable-uvicorn-access-log
