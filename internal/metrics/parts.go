@@ -53,14 +53,14 @@ func (p *Parts) Prefill(ownNs, othersNs int64) {
 }
 
 // Computed records that the KV cache holds n tokens of the request at the end of a pass, and
-// whether the pass yields an output token.
-func (p *Parts) Computed(end Mark, n int32, yields bool) {
+// whether the pass yields an output token. It reports whether the request begins to decode there.
+func (p *Parts) Computed(end Mark, n int32, yields bool) (beginsDecoding bool) {
 	// A recomputation ends when the request has regained the tokens that it lost, or yields a token.
 	if p.phase == phaseRecompute && (yields || n >= p.computedTokens) {
 		p.enterPhase(phasePrefill, end)
 	}
 	if p.phase != phasePrefill {
-		return
+		return false
 	}
 
 	p.computedTokens = n
@@ -68,6 +68,14 @@ func (p *Parts) Computed(end Mark, n int32, yields bool) {
 		p.computedTokens = math.MaxInt32
 		p.enterPhase(phaseDecode, end)
 	}
+	return yields
+}
+
+// Postpone records that other requests' prompts have delayed the start of the decoding or recomputing phase.
+func (p *Parts) Postpone(ns int64) {
+	p.othersPrefillNs += ns
+	p.phaseStart.AtNs += ns
+	p.phaseStart.PrefillNs += ns
 }
 
 // Preempt records that the request has lost its KV blocks.

@@ -261,8 +261,11 @@ func (in *Instance) scheduleStep() bool {
 		return false
 	}
 
-	startMs := timeline.addPass(cost, in.lastPass.Continued)
 	if in.partsMeter != nil { // the run splits each request's latency by cause
+		in.partsMeter.meterLaunch(in, cost)
+	}
+	startMs := timeline.addPass(cost, in.lastPass.Continued)
+	if in.partsMeter != nil {
 		in.partsMeter.meterPass(in, startMs)
 	}
 	in.reporter.reportPass(in, &in.lastPass.Cost, in.lastPass.Peers, startMs)

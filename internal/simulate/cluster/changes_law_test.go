@@ -120,7 +120,7 @@ func oneOf[T any](t *rapid.T, label string, values ...T) T {
 
 func drawRig(t *rapid.T) (r bucketRig, calls string) {
 	r = newRig(oneOf(t, "instances", 2, 1))
-	r.model = byTokens{}
+	r.model = cluster.DrawLaunches(t, byTokens{})
 	r.router = oneOf(t, "router", "round_robin", "least_loaded", "precise")
 
 	e := &r.engine

@@ -31,6 +31,7 @@
 // it sees the arrivals at t. These invariants hold between any two calls:
 //   - numCompleted ≤ numScheduled ≤ numCompleted + maxInFlight, and the instance's time never goes back.
 //   - An instance is never advanced past a possible arrival, or past an effect that must be reported on time.
+//   - No pass is scheduled or completed during a launch, and a launch may postpone the passes in flight (timeline.go).
 //   - How often an instance is advanced or read changes no result.
 //   - A plan can be dropped at any time. Code that changes the engine or the pass times must drop the plan.
 //

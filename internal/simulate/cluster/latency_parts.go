@@ -13,9 +13,14 @@ import (
 // Prefill interference is the duration of a pass minus its duration without the other requests' prompts. It is the same
 // for all decoding requests, so the meter keeps one running sum of it. A request is charged the difference between two
 // readings (marks) of that sum. Decode-only passes add nothing, and so cost the meter no work.
+//
+// The launch of a pass with prompts may postpone the pass before it. That only moves interference from the later pass
+// to the earlier, so it leaves the sum alone, and changes only the marks at the end of the earlier pass.
 type partsMeter struct {
 	prefillNs          int64          // the running sum
 	inFlight           []prefillDelay // passes with prefill that may not be complete
+	postponements      []prefillDelay // by which launches have postponed passes that may not be complete
+	phaseStarts        []phaseStart
 	pendingPreemptions []pendingPreemption
 	chunks             []engine.Share
 	rankPasses         []latency.Pass // scratch
@@ -25,6 +30,12 @@ type partsMeter struct {
 type prefillDelay struct {
 	pass int
 	ns   int64
+}
+
+// phaseStart names a request that begins to decode or to recompute at the end of a pass that may not be complete.
+type phaseStart struct {
+	pass int
+	row  int32
 }
 
 // pendingPreemption is a preemption that takes effect only when the passes in flight end. If the request finishes in
@@ -54,6 +65,8 @@ func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, 
 		})
 		m.pendingPreemptions = append(m.pendingPreemptions, pendingPreemption{e.Row, atMs, row.Parts})
 		row.Parts.Preempt(m.mark(atMs))
+		m.phaseStarts = slices.DeleteFunc(m.phaseStarts, func(s phaseStart) bool { return s.row == e.Row })
+		m.phaseStarts = append(m.phaseStarts, phaseStart{t.numScheduled - 1, e.Row})
 	case engine.Finished:
 		m.undoPreemption(e.Row, &row.Parts, t.passLog.End(e.Pass))
 		endMark := m.mark(t.passLog.End(e.Pass))
@@ -62,7 +75,37 @@ func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, 
 				endMark.PrefillNs -= c.ns
 			}
 		}
+		for _, p := range m.postponements {
+			if p.pass == e.Pass {
+				endMark.PrefillNs += p.ns
+			}
+		}
 		row.Parts.Complete(endMark)
+	}
+}
+
+// meterLaunch accounts for the time by which the launch of the next pass is about to postpone the passes in flight.
+func (m *partsMeter) meterLaunch(in *Instance, cost latency.Duration) {
+	t := &in.timeline
+	m.phaseStarts = slices.DeleteFunc(m.phaseStarts, func(s phaseStart) bool { return s.pass < t.numCompleted })
+	launchedMs, ok := t.launchEndMs(cost)
+	if !ok {
+		return
+	}
+
+	m.postponements = slices.DeleteFunc(m.postponements, func(p prefillDelay) bool { return p.pass < t.numCompleted })
+	for pass := t.numCompleted; pass < t.numScheduled; pass++ {
+		ns := metrics.Nanoseconds(launchedMs) - metrics.Nanoseconds(t.passLog.End(pass))
+		if ns <= 0 {
+			break
+		}
+
+		m.postponements = append(m.postponements, prefillDelay{pass, ns})
+		for _, s := range m.phaseStarts {
+			if s.pass == pass && in.ledger.IsOpen(s.row) {
+				in.ledger.Row(s.row).Parts.Postpone(ns)
+			}
+		}
 	}
 }
 
@@ -91,7 +134,7 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 		numPrompts += in.lastPass.Peers[i].PrefillSeqs
 	}
 	if numPrompts > 0 {
-		decodesNs := m.predictAloneNs(in, engine.Share{}, passNs) // the pass without any prompt
+		decodesNs := m.predictAloneNs(in, engine.Share{}, startMs, passNs) // the pass without any prompt
 		m.addDelay(prefillDelay{pass: in.timeline.numScheduled - 1, ns: passNs - decodesNs}, in.timeline.maxInFlight)
 	}
 
@@ -111,11 +154,13 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 		if parts.Prefilling() {
 			aloneNs := passNs
 			if numPrompts > 1 {
-				aloneNs = m.predictAloneNs(in, c, passNs)
+				aloneNs = m.predictAloneNs(in, c, startMs, passNs)
 			}
 			parts.Prefill(aloneNs, passNs-aloneNs)
 		}
-		parts.Computed(end, c.Before+c.New, c.Yields)
+		if beginsDecoding := parts.Computed(end, c.Before+c.New, c.Yields); beginsDecoding {
+			m.phaseStarts = append(m.phaseStarts, phaseStart{in.timeline.numScheduled - 1, c.Row})
+		}
 	}
 }
 
@@ -140,8 +185,8 @@ func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 }
 
 // predictAloneNs returns how long the last pass would take with only its decodes and one prompt chunk, which may be
-// empty. The result is at most realNs, the time of the real pass.
-func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, realNs int64) int64 {
+// empty. The result is at most realNs, the time of the real pass from startMs.
+func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, startMs float64, realNs int64) int64 {
 	m.rankPasses = append(append(m.rankPasses[:0], in.lastPass.Cost), in.lastPass.Peers...)
 	maxRankTokens := int64(0)
 	for i := range m.rankPasses {
@@ -171,5 +216,10 @@ func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, realNs int
 	if err != nil { // a latency table may lack this shape; a pass that never ran must not end the run
 		return realNs
 	}
-	return min(realNs, metrics.Nanoseconds(in.timeline.passEndMs(0, cost)))
+
+	t := &in.timeline
+	if _, isLaunched := t.launchEndMs(cost); isLaunched {
+		return min(realNs, metrics.Nanoseconds(t.launchedPassEndMs(startMs, cost))-metrics.Nanoseconds(startMs))
+	}
+	return min(realNs, metrics.Nanoseconds(t.passEndMs(0, cost)))
 }

@@ -45,6 +45,7 @@ func drawWorld(t *rapid.T) *instanceScenario {
 	} else {
 		w.model = latency.Fixed{PrefillMs: price.Draw(t, "prefill ms"), DecodeMs: price.Draw(t, "decode ms")}
 	}
+	w.model = DrawLaunches(t, w.model)
 	w.hostMs = rapid.SampledFrom([]float64{0, 0, 0, 0.25, 0.1}).Draw(t, "host ms")
 
 	gap := rapid.SampledFrom([]float64{0, 0, 0.5, 1, 2, 7, 30.3})
@@ -102,6 +103,9 @@ func drawSettings(t *rapid.T) engine.Settings {
 	s.Rules = rapid.SampledFrom([]string{"vllm", "vllm", "aisimulate"}).Draw(t, "rules")
 	if s.Rules == "vllm" {
 		s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
+		if s.VLLM.AsyncScheduling {
+			s.VLLM.AsyncDepth = new(rapid.SampledFrom([]int{2, 2, 3}).Draw(t, "depth"))
+		}
 		s.VLLM.Policy = rapid.SampledFrom([]string{"fcfs", "priority"}).Draw(t, "policy")
 		s.VLLM.Watermark = rapid.SampledFrom([]float64{0, 0.1}).Draw(t, "watermark")
 		s.VLLM.ReserveFullISL = rapid.Bool().Draw(t, "reserve")

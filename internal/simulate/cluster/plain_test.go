@@ -21,6 +21,7 @@ type referenceInstance struct {
 	ends  []float64 // of passes
 	done  int       // passes complete
 
+	sharesByPass    [][]engine.Share
 	nowMs           float64
 	emptyStepQueued bool // an empty step follows the pass in flight
 	fx              engine.Effects
@@ -58,6 +59,7 @@ func (p *referenceInstance) run() {
 			if !p.schedulePass() {
 				break
 			}
+			p.submitArrivals() // those during the launch
 		}
 
 		switch {
@@ -121,22 +123,27 @@ func (p *referenceInstance) schedulePass() bool {
 	if n := len(p.ends); n > 0 {
 		end = max(end, p.ends[n-1])
 	}
-	end += cost.PrefillMs
+	end += cost.PrefillMs - cost.WaitMs
 	end += cost.DecodeMs
 	end += p.world.hostMs
-	p.ends = append(p.ends, end)
+	aloneEnd := p.nowMs + cost.PrefillMs + cost.DecodeMs + p.world.hostMs
+	p.ends = append(p.ends, max(end, aloneEnd))
+	p.sharesByPass = append(p.sharesByPass, p.rank.Shares(nil))
 
-	for _, sh := range p.rank.Shares(nil) {
-		if sh.Yields {
-			p.rows[sh.Row].tokenMs = append(p.rows[sh.Row].tokenMs, end)
-		}
-	}
+	p.nowMs += cost.LaunchMs
 	return true
 }
 
 // completeOldestPass waits for the end of the oldest pass.
 func (p *referenceInstance) completeOldestPass() {
-	p.nowMs = p.ends[p.done]
+	p.nowMs = max(p.nowMs, p.ends[p.done])
+	p.ends[p.done] = p.nowMs
+	for _, sh := range p.sharesByPass[p.done] {
+		if sh.Yields {
+			p.rows[sh.Row].tokenMs = append(p.rows[sh.Row].tokenMs, p.nowMs)
+		}
+	}
+
 	p.emptyStepQueued = false
 	p.done++
 

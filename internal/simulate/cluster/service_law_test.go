@@ -47,6 +47,7 @@ func drawFleet(t *rapid.T) *drawnFleet {
 	} else {
 		f.Model = latency.Fixed{PrefillMs: price.Draw(t, "prefill ms"), DecodeMs: price.Draw(t, "decode ms")}
 	}
+	f.Model = DrawLaunches(t, f.Model)
 	f.HostMs = rapid.SampledFrom([]float64{0, 0, 0.25}).Draw(t, "host ms")
 
 	f.drawTiers(t)
@@ -71,7 +72,7 @@ func drawScarcity(t *rapid.T) engine.Settings {
 		s.EnableChunkedPrefill = s.EnableChunkedPrefill || s.MaxNumBatchedTokens < n
 	}
 
-	s.VLLM.AsyncScheduling = rapid.IntRange(0, 3).Draw(t, "async") == 0
+	s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
 	s.VLLM.Watermark = rapid.SampledFrom([]float64{0, 0, 0.1, 0.3}).Draw(t, "watermark")
 	s.VLLM.ReserveFullISL = rapid.IntRange(0, 2).Draw(t, "reserve") > 0
 	s.VLLM.Policy = rapid.SampledFrom([]string{"fcfs", "fcfs", "priority"}).Draw(t, "policy")

@@ -12,8 +12,9 @@ import (
 // Passes [0, numCompleted) have had their results applied, and [numCompleted, numScheduled) are in flight. They run
 // back to back, so pass i + maxInFlight is scheduled when pass i ends, unless the engine has nothing to do.
 //
-// If the scheduler's thread launches the passes itself, the host has a clock beside the GPU's; see [timeline.launch].
-// A pass then ends when the host hands out its results, which may be later than the GPU has computed them.
+// If the scheduler's thread launches the passes itself, the host has a clock beside the GPU's. That thread takes the
+// results of a pass only after it has launched the next (vLLM's EngineCore.step_with_batch_queue). So a launch postpones
+// the passes in flight: a pass ends when its results are handed out, even if the GPU has computed them earlier.
 type timeline struct {
 	nowMs        float64 // time of the last event
 	schedulerDue bool    // the scheduler must run at nowMs
@@ -96,11 +97,13 @@ func (t *timeline) markBusy() (startMs float64) {
 func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float64) {
 	lastMs := t.endMs
 	startMs = t.markBusy()
-	switch {
+	switch launchedMs, isLaunched := t.launchEndMs(cost); {
 	case t.pipeline != nil: // passes overlap, but startMs shows each as starting no earlier than the end of the last
 		t.endMs = t.pipeline.add(max(t.nowMs, t.hangEndMs), t.passEndMs(0, cost), lastMs)
-	case cost.LaunchMs > 0 && t.maxInFlight > 1:
-		t.endMs = t.launch(startMs, cost)
+	case isLaunched:
+		t.launchedMs = launchedMs
+		t.passLog.Postpone(t.numCompleted, launchedMs)
+		t.endMs = max(t.launchedPassEndMs(startMs, cost), launchedMs)
 	default:
 		t.endMs = t.passEndMs(startMs, cost)
 	}
@@ -111,19 +114,22 @@ func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float6
 	return startMs
 }
 
-// launch returns the end of a pass that the scheduler's thread launches from now on, and that the GPU can begin at
-// startMs. The pass needs the GPU's own time from that start, and ends no earlier than it would on an idle GPU.
-//
-// The thread takes the results of earlier passes only after the launch (vLLM's EngineCore.step_with_batch_queue), so
-// the passes in flight end no earlier than that.
-func (t *timeline) launch(startMs float64, cost latency.Duration) (endMs float64) {
-	fromMs := max(t.nowMs, t.hangEndMs)
-	t.launchedMs = fromMs + float64(max(1, t.slowdown)*cost.LaunchMs)
-	t.passLog.Postpone(t.numCompleted, t.launchedMs)
+// launchEndMs returns when the scheduler's thread has launched a pass that it schedules now. It returns false if the
+// launch needs no clock of its own: the model states none, or no other pass can be in flight during it.
+func (t *timeline) launchEndMs(cost latency.Duration) (ms float64, ok bool) {
+	if cost.LaunchMs == 0 || t.maxInFlight == 1 || t.pipeline != nil {
+		return 0, false
+	}
+	return max(t.nowMs, t.hangEndMs) + float64(max(1, t.slowdown)*cost.LaunchMs), true
+}
 
-	aloneEndMs := t.passEndMs(fromMs, cost)
+// launchedPassEndMs returns the end of a pass that is launched from now on, and that the GPU can begin at startMs. The
+// launch overlaps with the passes before it. So the pass needs only the GPU's own time from startMs, but ends no
+// earlier than it would on an idle GPU.
+func (t *timeline) launchedPassEndMs(startMs float64, cost latency.Duration) float64 {
+	aloneEndMs := t.passEndMs(max(t.nowMs, t.hangEndMs), cost)
 	cost.PrefillMs -= cost.WaitMs
-	return max(t.passEndMs(startMs, cost), aloneEndMs, t.launchedMs)
+	return max(t.passEndMs(startMs, cost), aloneEndMs)
 }
 
 // addStretch appends planned passes, after a call of markBusy. More than maxInFlight passes may then be in flight,

@@ -68,7 +68,8 @@ type instance struct {
 	finishedLoads  []*blockLoad
 	lastPass       *pass // most recently scheduled
 	passesInFlight []*pass
-	endMs          float64 // end of the last pass
+	endMs          float64 // end of the last pass on the device
+	launchEndMs    float64 // until then, the scheduler's thread is busy with the launch of the last pass
 
 	schedulerDue    bool // something has happened since the last call of schedule
 	emptyStepQueued bool // an empty step follows the passes in flight
@@ -85,6 +86,7 @@ func newInstance(s *Settings, b *bucket, id int) *instance {
 		pool:        newBlockPool(s.Engine.NumGPUBlocks - 1),
 		maxInFlight: 1,
 		endMs:       -inf,
+		launchEndMs: -inf,
 	}
 	if s.Engine.VLLM.AsyncScheduling {
 		in.maxInFlight = 2
@@ -138,11 +140,15 @@ func (in *instance) chunkLimit() int {
 }
 
 // runScheduler calls schedule until maxInFlight passes are in flight, a step is empty while a pass is in flight, or a
-// step changes nothing. If no step has changed anything, a stuck request fails.
+// step changes nothing. It pauses during a launch. If no step has changed anything, a stuck request fails.
 // The result says whether anything changed.
 func (in *instance) runScheduler() bool {
 	changed := false
 	for in.schedulerDue && !in.emptyStepQueued && len(in.passesInFlight) < in.maxInFlight {
+		if in.launchEndMs > in.bucket.nowMs {
+			return changed // the scheduler stays due
+		}
+
 		p, stepChanged := in.schedule()
 		changed = changed || stepChanged || len(p.chunks) > 0
 		if len(p.chunks) > 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/latency"
 )
 
-// startPass begins a pass as soon as the device is free (docs/design/schedulers.md 9).
+// startPass launches a pass, which begins as soon as the device is free (docs/design/schedulers.md 9).
 func (in *instance) startPass(p *pass) {
 	cost := latency.Pass{PoolTokens: int64(in.settings.Engine.NumGPUBlocks * in.settings.Engine.BlockSize)}
 	for _, c := range p.chunks {
@@ -26,12 +26,34 @@ func (in *instance) startPass(p *pass) {
 		panic(err)
 	}
 
-	in.endMs = max(in.endMs, in.bucket.nowMs) + d.PrefillMs
-	in.endMs += d.DecodeMs
-	in.endMs += in.settings.HostMs
+	nowMs := in.bucket.nowMs
+	in.launchEndMs = nowMs + d.LaunchMs
+	gpuMs := d.PrefillMs - d.WaitMs
+	afterLastMs := max(in.endMs, nowMs) + gpuMs + d.DecodeMs + in.settings.HostMs
+	aloneMs := nowMs + d.PrefillMs + d.DecodeMs + in.settings.HostMs
+
+	in.endMs = max(afterLastMs, aloneMs)
 	p.endMs = in.endMs
 	in.passesInFlight = append(in.passesInFlight, p)
-	in.bucket.Passes[in.id] = append(in.bucket.Passes[in.id], p.endMs)
+}
+
+// nextEventMs returns when the scheduler's thread can next act: after its launch, or once the oldest pass is computed.
+func (in *instance) nextEventMs(nowMs float64) float64 {
+	switch {
+	case in.launchEndMs > nowMs:
+		return in.launchEndMs
+	case len(in.passesInFlight) > 0:
+		return in.passesInFlight[0].endMs
+	}
+	return inf
+}
+
+// canFinishPass reports whether the scheduler's thread takes the results of the oldest pass now. It first fills the
+// queue of passes.
+func (in *instance) canFinishPass() bool {
+	nowMs := in.bucket.nowMs
+	isWaiting := len(in.passesInFlight) == in.maxInFlight || in.emptyStepQueued
+	return isWaiting && in.launchEndMs <= nowMs && in.passesInFlight[0].endMs <= nowMs
 }
 
 // finishPass ends the oldest pass. It publishes the pass's blocks, copies them to the host memory, and delivers its
@@ -41,6 +63,7 @@ func (in *instance) finishPass() {
 	in.passesInFlight = in.passesInFlight[1:]
 	in.schedulerDue = true
 	in.emptyStepQueued = false
+	in.bucket.Passes[in.id] = append(in.bucket.Passes[in.id], in.bucket.nowMs)
 
 	for _, reg := range p.registrations {
 		in.publish(reg)
@@ -48,7 +71,7 @@ func (in *instance) finishPass() {
 	for _, c := range p.chunks {
 		c.request.tokensInFlight -= c.newTokens
 		if !c.request.hasEnded && c.yieldsToken {
-			in.deliverToken(c.request, p.endMs)
+			in.deliverToken(c.request, in.bucket.nowMs)
 		}
 	}
 }

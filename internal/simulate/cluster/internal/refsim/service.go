@@ -204,9 +204,7 @@ func (s *Service) nextEventMs() float64 {
 
 	for _, b := range s.buckets {
 		for _, in := range b.instances {
-			if len(in.passesInFlight) > 0 {
-				next = min(next, in.passesInFlight[0].endMs)
-			}
+			next = min(next, in.nextEventMs(s.nowMs))
 		}
 		for _, r := range b.runs {
 			if r.state == runMoving {
@@ -225,7 +223,7 @@ func (s *Service) runRound() (changed bool, err error) {
 	for _, b := range s.buckets {
 		b.nowMs = s.nowMs
 		for _, in := range b.instances {
-			if len(in.passesInFlight) > 0 && in.passesInFlight[0].endMs <= s.nowMs {
+			if in.canFinishPass() {
 				in.finishPass()
 				changed = true
 			}
