@@ -32,6 +32,14 @@ func TestAnEndedRowLeavesItsStorageToOneLaterRow(t *testing.T) {
 	expect.Equal(t, "times of the other row", other.TokenMs, []float64{70, 90, 110})
 }
 
+func TestPostponingMovesOnlyThePassesThatEndTooEarly(t *testing.T) {
+	log := passesEvery10Ms(4, 0) // pass i ends at 10·(i+1) ms
+
+	log.Postpone(1, 35)
+
+	expect.Equal(t, "ends", []float64{log.End(0), log.End(1), log.End(2), log.End(3)}, []float64{10, 35, 35, 40})
+}
+
 func TestStorageIsKeptOnlyIfOverAQuarterWasUsed(t *testing.T) {
 	for numUsed, keptCapacity := range map[int]int{0: 0, 4: 0, 5: 16, 16: 16} {
 		var log PassLog

@@ -156,6 +156,25 @@ func TestDecodeSpeedupCountsOnTopOfSpeedup(t *testing.T) {
 	}
 }
 
+// launchedModel predicts a pass whose GPU waits for its launch.
+type launchedModel struct{ Fixed }
+
+func (launchedModel) Cost(*Pass) (Duration, error) {
+	return Duration{PrefillMs: 100, LaunchMs: 90, WaitMs: 60}, nil
+}
+
+func TestALaunchSpeedsUpWithItsPrefill(t *testing.T) {
+	m, err := Scale(launchedModel{}, 2, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := Duration{PrefillMs: 50, LaunchMs: 45, WaitMs: 30}
+	if got, err := m.Cost(prefillPass(1, 8)); err != nil || got != want {
+		t.Errorf("%+v, %v, want %+v", got, err, want)
+	}
+}
+
 // Decodes is bit-identical to repeated calls to Cost, for every model, pool and speed-up.
 func TestDecodesEqualCost(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

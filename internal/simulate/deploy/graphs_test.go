@@ -59,6 +59,17 @@ func TestGraphsHaveTheSizesOfVLLM(t *testing.T) {
 	}
 }
 
+func TestTheServersVersionDecidesWhetherPaddingReadsExperts(t *testing.T) {
+	for version, skips := range map[string]bool{"": true, "0.29.0": true, "0.28.1": false} {
+		d := mustResolve(t, "vllm h200 qwen3-30b-a3b 1", func(s *serverSpec) { s.facts.Version = version })
+
+		setup, err := d.Roofline()
+
+		expect.NoError(t, err)
+		expect.Equal(t, "version "+version, setup.PaddingSkipsExperts, skips)
+	}
+}
+
 func TestOnlyRecentWorkersOfOneLauncherShareALatentHostCache(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts      deploy.Facts
