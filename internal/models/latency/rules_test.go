@@ -120,7 +120,7 @@ func TestAStepTakesAsLongAsItsSlowestRankUnlessTheModelKnowsBetter(t *testing.T)
 		expect.Equal(t, name+": step", step, c.step)
 
 		// Both buffers start with stale values, which must be overwritten.
-		alone := []Duration{PrefillMs: 1: {1, DecodeMs: 1}, 2: {}}
+		alone := []Duration{1: {PrefillMs: 1, DecodeMs: 1}, 2: {}}
 		later := []float64{99, 99, 99}
 		pricer := NewPricer(c.model)
 		priced, err := pricer.Step(ranks, alone)
