@@ -37,13 +37,12 @@ var cpuLoads = suite.Loads{
 	Batches:   suite.BatchLoad{Sizes: []int{1, 3}, Prompt: 8, Output: 8, FewExperts: 5, ManyExperts: 9, OfExperts: 16},
 	Agent:     suite.AgentLoad{Turns: 2, FirstPrompt: 40, ToolResult: 10, Output: 4, ToolMs: 5},
 	Prediction: suite.PredictionLoad{
-		LonePrompts: []int{32},
-		LoneOutput:  4,
-		Clients:     []int{2},
-		Prompt:      40,
-		Output:      8,
-		RateSeconds: 1,
-		FitClients:  4,
+		WarmUp: []suite.ClosedLoop{{Lengths: suite.Lengths{Prompt: 20, Output: 2}, Clients: 2, Requests: 2}},
+		Closed: []suite.ClosedLoop{
+			{Lengths: suite.Lengths{Prompt: 32, Output: 4}, Clients: 1, Requests: 3},
+			{Lengths: suite.Lengths{Prompt: 40, Output: 8}, Clients: 2, Requests: 6},
+		},
+		Open: []suite.OpenLoop{{Lengths: suite.Lengths{Prompt: 30, Output: 8, Spread: 0.2}, Fraction: 0.6, Seconds: 1}},
 	},
 }
 
@@ -99,7 +98,15 @@ func TestTheGPUSuiteRunsOnACPU(t *testing.T) {
 	for _, sign := range []string{"NaN", "Inf", " 0.00 ms", "-100 %", "| 0.00 %"} {
 		expect.Equal(t, "the table has "+sign, strings.Contains(table.String(), sign), false)
 	}
-	for _, check := range []string{"step of 3, forcing experts", "ratio of those steps", "TPOT, concurrency 2", "fit"} {
+	checks := []string{
+		"step of 3, forcing experts",
+		"ratio of those steps",
+		"fit",
+		"TPOT, 40 + 8, concurrency 2",
+		"TTFT, about 30 + 8, 60 % of capacity",
+		"loads within the target before the fit",
+	}
+	for _, check := range checks {
 		expect.Equal(t, check+" is measured", table.Cell(check, "tiny") != "", true)
 	}
 }

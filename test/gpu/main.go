@@ -22,6 +22,7 @@ import (
 var (
 	reprisePath = flag.String("reprise", "bin/reprise", "the program to test")
 	gpuName     = flag.String("gpu", "", "the GPU's name in Reprise's catalogue (default: ask nvidia-smi)")
+	plainOnly   = flag.Bool("plain-only", false, "test only the predictions, on the server that forces nothing")
 	outDir      = flag.String("out", "bin/gpu-"+time.Now().Format("20060102-150405"), "a new folder for the results")
 )
 
@@ -75,6 +76,7 @@ func readOptions() (suite.Options, error) {
 		Models:    models,
 		Loads:     suite.GPULoads,
 		Progress:  os.Stderr,
+		PlainOnly: *plainOnly,
 		// This leaves time to stop the servers within ten minutes.
 		TimePerModel: 10*time.Minute - 20*time.Second,
 		Command: func(launch suite.Launch) *exec.Cmd {

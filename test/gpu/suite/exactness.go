@@ -50,7 +50,6 @@ func (r *modelRun) checkExactness(ctx context.Context, s *server) error {
 	if err != nil {
 		return err
 	}
-	r.table.VLLMVersion = gjson.GetBytes(status, "vllm").Str
 
 	preemptions, err := s.fetchMetric(ctx, "vllm:num_preemptions_total")
 	if err != nil {

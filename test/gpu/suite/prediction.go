@@ -6,66 +6,56 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 
 	"github.com/tidwall/gjson"
-
-	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
 const (
 	fittedFile = "fitted.json"
 
-	// rateFraction of the throughput of the most clients is the rate of the open loop.
-	rateFraction = 0.6
+	ttftKey, tpotKey = "median_ttft_ms", "median_tpot_ms"
 
-	// minRequests lets a median leave out a request for which the server compiled a kernel.
-	minRequests = 3
+	// A prediction meets the target if neither median is off by more than this.
+	targetTTFTPercent, targetTPOTPercent = 10, 5
 
 	predictionReference = "error before, after fit"
 )
 
-// measuredLoad is a replay on the plain server.
-type measuredLoad struct {
-	name    string // of its run
-	label   string // in the table
-	summary gjson.Result
-}
-
-// checkPredictions measures the plain server under several loads, and predicts them before and after a fit.
-// The fit sends loads of its own.
+// checkPredictions fits the plain server, measures loads that the fit has not seen, and predicts them without and with
+// the fit. It stops the server.
 func (r *modelRun) checkPredictions(ctx context.Context, s *server) error {
 	cacheTokens, err := s.fetchCacheTokens(ctx)
 	if err != nil {
 		return err
 	}
-	loads, err := r.measureLoads(ctx, s)
-	if err != nil {
+	if err := r.warmUp(ctx, s); err != nil {
 		return err
 	}
-	r.report("the loads are measured")
+	r.report("the plain server is warm")
 
 	isFitted, fitErr := r.fit(ctx, s)
 	r.report("the fit has ended")
 
-	// The simulations need no server, and are quick. So they also run if the fit has used up the model's time.
-	ctx = context.WithoutCancel(ctx)
-	for i, load := range loads {
-		predictions, err := r.predict(ctx, s, load.name, isFitted)
-		if err != nil {
-			return errors.Join(fitErr, err)
-		}
+	loads, loadsErr := r.measureLoads(ctx, s)
+	s.Stop()
+	r.report("the loads have ended")
 
-		if i == 0 {
-			r.addCache(cacheTokens, predictions)
+	// The simulations need no server, and are quick. So they also run if the model's time is over.
+	ctx = context.WithoutCancel(ctx)
+	for i := range loads {
+		loads[i].predictions, err = r.predict(ctx, s, loads[i].name, isFitted)
+		if err != nil {
+			return errors.Join(fitErr, loadsErr, err)
 		}
-		r.addLatency(ttftSection, "TTFT, "+load.label, "median_ttft_ms", load.summary, predictions)
-		r.addLatency(tpotSection, "TPOT, "+load.label, "median_tpot_ms", load.summary, predictions)
 	}
-	return fitErr
+
+	r.addPredictions(cacheTokens, loads)
+	return errors.Join(fitErr, loadsErr, checkNoCacheHits(loads))
 }
 
 // fetchCacheTokens returns the size of the KV cache as its blocks times their tokens.
@@ -85,42 +75,11 @@ func (s *server) fetchCacheTokens(ctx context.Context) (float64, error) {
 	return float64(blocks * blockTokens), errors.Join(blocksErr, sizeErr)
 }
 
-// measureLoads replays lone prompts, closed loops and an open loop. All requests of a load have the same lengths.
-func (r *modelRun) measureLoads(ctx context.Context, s *server) ([]measuredLoad, error) {
-	sizes := r.Loads.Prediction
-
-	var loads []measuredLoad
-	measure := func(name, label string, flags []string) error {
-		run, err := r.replay(ctx, s, name, append(flags, "--set", "trace.spread=0")...)
-		loads = append(loads, measuredLoad{name: name, label: label, summary: run.Get("summary")})
-		return err
-	}
-
-	for _, prompt := range sizes.LonePrompts {
-		flags := words("--input %d --output %d --concurrency 1 --limit %d", prompt, sizes.LoneOutput, minRequests)
-		if err := measure(fmt.Sprint("lone-", prompt), fmt.Sprint("lone prompt of ", prompt), flags); err != nil {
-			return nil, err
-		}
-	}
-
-	lengths := fmt.Sprintf("--input %d --output %d", sizes.Prompt, sizes.Output)
-	for _, clients := range sizes.Clients {
-		flags := words("%s --concurrency %d --limit %d", lengths, clients, minRequests*clients)
-		if err := measure(fmt.Sprint("clients-", clients), fmt.Sprint("concurrency ", clients), flags); err != nil {
-			return nil, err
-		}
-	}
-
-	rate := rateFraction * loads[len(loads)-1].summary.Get(summarykey.RequestThroughput).Num
-	flags := words("%s --rate %.2f --limit %d", lengths, rate, max(minRequests, int(rate*sizes.RateSeconds)))
-	err := measure("rate", fmt.Sprintf("rate of %.0f %% of the peak", 100*rateFraction), flags)
-	return loads, err
-}
-
-// fit runs "fit --target". A fit may refuse the times that it has measured, which is a result and no failure.
+// fit runs "fit --target" with its default settings. A fit may refuse the times that it has measured, which is a result
+// and no failure.
 func (r *modelRun) fit(ctx context.Context, s *server) (isFitted bool, err error) {
-	flags := words("fit --target %s --concurrency %d --out %s", s.url, r.Loads.Prediction.FitClients, fittedFile)
-	_, err = r.runReprise(ctx, s, "fit", slices.Concat(flags, r.systemFlags(), r.routingFlags())...)
+	flags := words("fit --target %s --out %s", s.url, fittedFile)
+	_, err = r.runReprise(ctx, s, "fit", slices.Concat(flags, r.systemFlags())...)
 	if err == nil {
 		r.set(cacheSection, "fit", "", "written")
 		return true, nil
@@ -137,22 +96,57 @@ func (r *modelRun) fit(ctx context.Context, s *server) (isFitted bool, err error
 
 // predict simulates the requests of a run without the fit, and with it if there is one.
 func (r *modelRun) predict(ctx context.Context, s *server, runName string, isFitted bool) ([]gjson.Result, error) {
-	flags := append([]string{runName}, r.routingFlags()...)
+	// Dummy weights choose their experts evenly.
+	flags := append([]string{runName}, r.routingFlags("uniform")...)
 	before, err := r.simulate(ctx, s, runName+"-predicted", flags...)
 	if err != nil || !isFitted {
 		return []gjson.Result{before}, err
 	}
 
-	after, err := r.simulate(ctx, s, runName+"-fitted", append(flags, "--fitted", fittedFile)...)
+	// The fit is not told of that. It takes its own prompts for random tokens, and these loads have such prompts too.
+	flags = append([]string{runName, "--fitted", fittedFile}, r.routingFlags("random")...)
+	after, err := r.simulate(ctx, s, runName+"-fitted", flags...)
 	return []gjson.Result{before, after}, err
 }
 
-// routingFlags say that dummy weights choose their experts evenly.
-func (r *modelRun) routingFlags() []string {
+func (r *modelRun) routingFlags(routing string) []string {
 	if !r.model.MoE() {
 		return nil
 	}
-	return words("--set latency.routing=uniform")
+	return words("--set latency.routing=%s", routing)
+}
+
+// addPredictions fills the rows of the KV cache, of each load, and of the target.
+func (r *modelRun) addPredictions(cacheTokens float64, loads []measuredLoad) {
+	if len(loads) == 0 {
+		return
+	}
+	r.addCache(cacheTokens, loads[0].predictions)
+
+	for _, load := range loads {
+		r.addLatency(ttftSection, "TTFT, "+load.label, ttftKey, load.summary, load.predictions)
+		r.addLatency(tpotSection, "TPOT, "+load.label, tpotKey, load.summary, load.predictions)
+	}
+
+	reference := fmt.Sprintf("TTFT %d %%, TPOT %d %%", targetTTFTPercent, targetTPOTPercent)
+	for i := range loads[0].predictions {
+		numWithin := 0
+		for _, load := range loads {
+			if meetsTarget(load.summary, load.predictions[i]) {
+				numWithin++
+			}
+		}
+
+		check := "loads within the target " + []string{"before", "after"}[i] + " the fit"
+		r.set(targetSection, check, reference, fmt.Sprintf("%d of %d", numWithin, len(loads)))
+	}
+}
+
+func meetsTarget(measured, predicted gjson.Result) bool {
+	percentOff := func(key string) float64 {
+		return math.Abs(percentAbove(predicted.Get(key).Num, measured.Get(key).Num))
+	}
+	return percentOff(ttftKey) <= targetTTFTPercent && percentOff(tpotKey) <= targetTPOTPercent
 }
 
 func (r *modelRun) addCache(measuredTokens float64, predictions []gjson.Result) {

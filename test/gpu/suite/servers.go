@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/testkit/serverprocess"
@@ -120,6 +122,11 @@ func (r *modelRun) serverFlags(s *server, port int) []string {
 		common = append(common, "--moe-backend", "triton")
 	}
 
+	// The log of a timed server then has each pass's tokens, and its time on the GPU (v1/worker/iteration_timing.py).
+	if s.role != Checking {
+		common = append(common, "--enable-logging-iteration-details")
+	}
+
 	if s.role == Plain {
 		return slices.Concat(common, r.limitFlags())
 	}
@@ -218,8 +225,14 @@ func (r *modelRun) awaitServer(ctx context.Context, s *server) error {
 	}
 	r.report(fmt.Sprintf("the %s server is ready", s.role))
 
-	load := r.Loads.Prediction
-	request := fmt.Sprintf(`{"prompt": [%s1], "max_tokens": 4}`, strings.Repeat("1, ", load.Prompt))
+	version, err := s.fetch(ctx, http.MethodGet, "/version", "")
+	if err != nil {
+		return err
+	}
+	r.table.VLLMVersion = gjson.GetBytes(version, "version").Str
+
+	prompt := strings.Repeat("1, ", r.Loads.Exactness.MaxPrompt)
+	request := fmt.Sprintf(`{"prompt": [%s1], "max_tokens": 4}`, prompt)
 	_, err = s.fetch(ctx, http.MethodPost, "/v1/completions", request)
 	return err
 }

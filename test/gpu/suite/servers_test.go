@@ -58,3 +58,12 @@ func TestOnlyDataCentreBlackwellGPUsGetAnotherMoEKernel(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheTimedServersLogTheirPasses(t *testing.T) {
+	run := runOn(t, "h200-sxm", "qwen3-8b")
+
+	for role, want := range map[Role]bool{Checking: false, Forcing: true, Plain: true} {
+		flags := run.serverFlags(&server{role: role, model: run.model}, 0)
+		expect.Equal(t, string(role), slices.Contains(flags, "--enable-logging-iteration-details"), want)
+	}
+}

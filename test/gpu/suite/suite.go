@@ -27,6 +27,8 @@ type Options struct {
 	Models    []*arch.Model
 	Loads     Loads
 	Progress  io.Writer
+	// PlainOnly leaves out the two servers that force.
+	PlainOnly bool
 	// TimePerModel limits all servers of a model together, with their starts.
 	TimePerModel time.Duration
 	// Command returns the command that starts a server. The suite sets its environment.
@@ -77,6 +79,8 @@ func Run(ctx context.Context, options Options) (*Table, error) {
 		if err := run.testModel(ctx); err != nil {
 			run.set(exactnessSection, "result", "", "FAILED")
 			failures = append(failures, fmt.Errorf("%s: %w", model.Name, err))
+		} else {
+			run.set(exactnessSection, "result", "", "passed")
 		}
 		run.report("done")
 
@@ -86,7 +90,7 @@ func Run(ctx context.Context, options Options) (*Table, error) {
 	return table, errors.Join(failures...)
 }
 
-// testModel runs the three servers of a model. A failure on one of them does not keep the others from being measured.
+// testModel runs the servers of a model. A failure on one of them does not keep the others from being measured.
 func (r *modelRun) testModel(ctx context.Context) (err error) {
 	timeIsOver := fmt.Errorf("the model's time of %s is over", r.TimePerModel)
 	ctx, cancel := context.WithTimeoutCause(ctx, r.TimePerModel, timeIsOver)
@@ -94,6 +98,10 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		return err
+	}
+
+	if r.PlainOnly {
+		return r.measurePlainServer(ctx, nil)
 	}
 
 	r.scratchDir, err = os.MkdirTemp("", "reprise-gpu-")
@@ -133,12 +141,7 @@ func (r *modelRun) testModel(ctx context.Context) (err error) {
 	forcing.Stop()
 
 	plainErr := r.measurePlainServer(ctx, forcedSteps)
-	if err := errors.Join(exactnessErr, forcingErr, plainErr); err != nil {
-		return err
-	}
-
-	r.set(exactnessSection, "result", "", "passed")
-	return nil
+	return errors.Join(exactnessErr, forcingErr, plainErr)
 }
 
 // measureForcing times the server that forces tokens and experts.
@@ -161,11 +164,13 @@ func (r *modelRun) measurePlainServer(ctx context.Context, forcedSteps []decodeS
 		return err
 	}
 
-	plainSteps, err := r.timeDecodeSteps(ctx, plain, []forcingMode{unforced})
-	if err != nil {
-		return err
+	if len(forcedSteps) > 0 {
+		plainSteps, err := r.timeDecodeSteps(ctx, plain, []forcingMode{unforced})
+		if err != nil {
+			return err
+		}
+		r.addCosts(plainSteps, forcedSteps)
 	}
-	r.addCosts(plainSteps, forcedSteps)
 
 	return r.checkPredictions(ctx, plain)
 }

@@ -20,6 +20,7 @@ const (
 	cacheSection
 	ttftSection
 	tpotSection
+	targetSection
 )
 
 // row is one check, and what it is compared with.
@@ -66,7 +67,8 @@ func (t *Table) Cell(check, modelName string) string { return t.cells[cellKey{ch
 func (t *Table) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "vLLM %s on %s, with dummy weights. ", cmp.Or(t.VLLMVersion, "of an unknown version"), t.GPU)
-	text.WriteString("These choose their experts about evenly, so the loads are predicted with latency.routing=uniform.\n")
+	text.WriteString("These choose their experts about evenly.\n")
+	text.WriteString("The loads are predicted with latency.routing=uniform before the fit, and with random after it.\n")
 	text.WriteString("Times are medians. An error is that of the prediction, relative to the measurement.\n\n")
 
 	columns := tabwriter.NewWriter(&text, 0, 0, 1, ' ', 0)
