@@ -13,6 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/models/releases"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/simulate"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 )
@@ -25,8 +27,15 @@ import (
 // correction, or else the newest.
 func (r *fleetReader) assumeVersion(poolIndex int, source string) (version string) {
 	const format = "The %s does not give the version of %s, so the run assumes the rules and defaults of %s%s."
-	backend := r.fleet.Pools[poolIndex].Command().Engine()
+	command := r.fleet.Pools[poolIndex].Command()
+	backend := command.Engine()
 	card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency)
+	newestRules, _ := releases.RulesFor(backend, "9999.0")
+
+	site := &manifest.Site{Image: command.Image}
+	if r.sites != nil {
+		site = r.sites[poolIndex]
+	}
 
 	switch {
 	case r.finalConfig.isSet(rulesKey):
@@ -34,15 +43,18 @@ func (r *fleetReader) assumeVersion(poolIndex int, source string) (version strin
 		measured, _ := parseDescription(card.Description) // readCorrection reports an error
 		rules := cmp.Or(gjson.ParseBytes(measured.valuesByKey[rulesKey]).Str, card.Deployment.Rules)
 		r.addRoutineNote("", format, source, backend, rules+" for the measured model", versionAdvice.Tail())
-	case r.presetVersions[poolIndex] != "":
-		r.assumedVersion = r.presetVersions[poolIndex]
+	case site.PresetVersion != "":
+		r.assumedVersion = site.PresetVersion
 		rules, _ := releases.RulesFor(backend, r.assumedVersion)
 		r.addRoutineNote(rulesKey,
 			"The LLMInferenceService names no image, so the run assumes vLLM %s, as in KServe 0.21, and follows the rules of %s%s.",
 			r.assumedVersion, rules, imageAdvice.Tail())
 		return r.assumedVersion
+	case servercmd.IsLLMDRelease(site.Image):
+		r.addNote(rulesKey,
+			"The version of %s in this image of llm-d is unknown. The run assumes the rules and defaults of %s, but it is probably older%s.",
+			backend, newestRules, versionAdvice.Tail())
 	default:
-		newestRules, _ := releases.RulesFor(backend, "9999.0")
 		r.addRoutineNote(rulesKey, format, source, backend, newestRules, versionAdvice.Tail())
 	}
 	return ""

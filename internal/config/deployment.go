@@ -72,6 +72,7 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Deployment) error {
 	reader := s.newFleetReader(sources, deploymentFlag, &deployment.Fleet)
 	reader.locationOf = deployment.Where
+	reader.sites = deployment.Sites
 
 	for i, site := range deployment.Sites {
 		if err := reader.requireWholeGPU(deployment.Pools[i], site.Fraction); err != nil {
@@ -191,8 +192,6 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 
 // readSite collects what the files say about a pool besides its commands.
 func (r *fleetReader) readSite(poolIndex int, site *manifest.Site) {
-	r.presetVersions[poolIndex] = site.PresetVersion
-
 	p := &r.fleet.Pools[poolIndex]
 	commandStart, backend := p.Command().Start(), p.Command().Engine()
 	if site.GPU != "" && r.finalConfig.acceptsKey("latency.gpu", backend) {

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
@@ -44,8 +45,8 @@ type fleetReader struct {
 	gaps           []servercmd.Gap       // settings that cannot be read
 	record         rundir.ServerCommand
 
-	presetVersions []string // the [manifest.Site].PresetVersion of each pool
-	assumedVersion string   // that version, if some pool gets it
+	sites          []*manifest.Site // of each pool; nil unless the fleet comes from manifests
+	assumedVersion string           // the [manifest.Site].PresetVersion, if some pool gets it
 
 	sharesAutoscaler bool // one autoscaler sizes all pools
 }
@@ -68,7 +69,6 @@ func (s serverKeySync) newFleetReader(sources *Sources, sourceName string, fleet
 		finalConfig:    final,
 		locationOf:     func(script.Word) string { return "" },
 		settingsByPool: make([][]servercmd.Setting, len(fleet.Pools)),
-		presetVersions: make([]string, len(fleet.Pools)),
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"bytes"
 	_ "embed"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/files/table"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 )
 
 // Scope describes a deployment, or the deployments that a term applies to. In a term an
@@ -48,13 +48,7 @@ func (s Scope) Family() string {
 // Version returns the engine's version as 1000 × major + minor, or 0 if the preset names none.
 func (s Scope) Version() int {
 	_, version, _ := strings.Cut(s.Engine, "-")
-	majorText, minorText, dotted := strings.Cut(version, ".")
-	if !dotted {
-		return 0
-	}
-	major, _ := strconv.Atoi(majorText)
-	minor, _ := strconv.Atoi(minorText)
-	return 1000*major + minor
+	return releases.Parse(version).Ordinal()
 }
 
 // Covers reports whether a deployment lies in the scope.

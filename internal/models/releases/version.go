@@ -3,6 +3,7 @@ package releases
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 )
@@ -10,7 +11,7 @@ import (
 // Release is a major, a minor and a patch number. It is nil if it is unknown.
 type Release []int
 
-var versionPattern = lazyregexp.New(`^v?(\d+)\.(\d+)(?:\.(\d+))?`)
+var versionPattern = lazyregexp.New(`^v?(\d{1,4})\.(\d{1,4})(?:\.(\d{1,4}))?`)
 
 // Parse returns the release with which a version such as v0.9.2rc1 begins, or nil.
 func Parse(version string) Release {
@@ -26,6 +27,11 @@ func Parse(version string) Release {
 	return numbers
 }
 
+// Numbers returns the text that [Parse] reads of a version, such as 0.9.2, or "".
+func Numbers(version string) string {
+	return strings.TrimPrefix(versionPattern.FindString(version), "v")
+}
+
 // OfEngine is [Parse] for vLLM and SGLang, whose builds without a tag call themselves 0.0 or 0.1.
 func OfEngine(version string) Release {
 	release := Parse(version)
@@ -37,3 +43,11 @@ func OfEngine(version string) Release {
 
 // IsBefore reports whether the release is known to be older than another.
 func (r Release) IsBefore(numbers ...int) bool { return r != nil && slices.Compare(r, numbers) < 0 }
+
+// Ordinal returns 1000 × major + minor, or 0 if the release is unknown.
+func (r Release) Ordinal() int {
+	if r == nil {
+		return 0
+	}
+	return 1000*r[0] + r[1]
+}

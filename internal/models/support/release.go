@@ -2,8 +2,9 @@ package support
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/models/releases"
 )
 
 // firstAsyncVersion is 0.14 as [VLLMVersion] encodes it. From that version, vLLM schedules asynchronously by default
@@ -14,8 +15,8 @@ const firstAsyncVersion = 14
 // preset or rule set, such as vllm-0.12. It returns 0 if neither contains a version.
 func VLLMVersion(serverVersion, preset string) int {
 	return cmp.Or(
-		versionNumber(strings.TrimPrefix(serverVersion, "v")),
-		versionNumber(strings.TrimPrefix(preset, "vllm-")),
+		releases.OfEngine(serverVersion).Ordinal(),
+		releases.OfEngine(strings.TrimPrefix(preset, "vllm-")).Ordinal(),
 	)
 }
 
@@ -25,13 +26,4 @@ func VLLMVersion(serverVersion, preset string) int {
 func SchedulesSynchronously(serverVersion, preset string) bool {
 	version := VLLMVersion(serverVersion, preset)
 	return version > 0 && version < firstAsyncVersion
-}
-
-func versionNumber(version string) int {
-	var major, minor int
-	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
-	if isUntagged := major == 0 && minor == 1; err != nil || isUntagged { // a recent build without a tag is 0.1.dev
-		return 0
-	}
-	return 1000*major + minor
 }

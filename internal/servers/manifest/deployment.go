@@ -55,6 +55,8 @@ type Site struct {
 	Autoscaler *Autoscaler // nil unless Autoscaled
 	// Fraction names the setting that gives each server less than a whole GPU, or is "".
 	Fraction string
+	// Image is the one that the servers' container names, or "".
+	Image string
 	// PresetVersion is the version of vLLM in the image that KServe gives servers without one, or "". Other releases of
 	// KServe have other images.
 	PresetVersion string
@@ -237,6 +239,7 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	leader := first.leader()
 	site := &Site{workloads: workloads, selectedGPU: leader.selectedGPU()}
 	site.GPU = site.selectedGPU.gpu
+	site.Image = leader.image
 	site.GPUsPerPod, site.Pods = first.podLayout()
 
 	if version, isAssumed := leader.engineVersion(); isAssumed {

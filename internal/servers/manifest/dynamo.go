@@ -2,10 +2,11 @@ package manifest
 
 import (
 	"cmp"
-	"strconv"
+	"fmt"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 )
 
 // dynamoComponent returns the type and the main container of a component of NVIDIA Dynamo's operator, in the schema
@@ -55,29 +56,22 @@ func isFrontend(mapping *nestedMapping) bool {
 // runsDynamo reports whether the container starts a worker of Dynamo.
 func (c *container) runsDynamo() bool { return c.Pools != nil && c.Pools[0].Command().IsDynamo() }
 
-// dynamoImage matches NVIDIA's images of a release, also in another registry.
+// dynamoImage matches NVIDIA's images of a release, also in another registry, and captures the tag.
 var dynamoImage = lazyregexp.New(
-	`(?:dynamo/[\w-]+|dynamo-(?:planner|frontend)|(?:vllm|sglang|tensorrtllm)-runtime):v?(\d+)\.(\d+)`)
+	`(?:dynamo/[\w-]+|dynamo-(?:planner|frontend)|(?:vllm|sglang|tensorrtllm)-runtime):(.+)`)
 
-// dynamoVersion is a release of Dynamo. The zero value is an unknown release.
-type dynamoVersion struct{ major, minor int }
+// dynamoVersion is a release of Dynamo, which may be unknown.
+type dynamoVersion struct{ releases.Release }
 
-// dynamoVersion returns the release in the tag of the container's image.
-func (c *container) dynamoVersion() (v dynamoVersion) {
-	if match := dynamoImage.FindStringSubmatch(c.expandedText(c.get("image"))); match != nil {
-		v.major, _ = strconv.Atoi(match[1])
-		v.minor, _ = strconv.Atoi(match[2])
+// dynamoVersionOf returns the release in the first image of some containers whose tag has one.
+func dynamoVersionOf(containers ...*container) (v dynamoVersion) {
+	for _, c := range containers {
+		if match := dynamoImage.FindStringSubmatch(c.expandedText(c.get("image"))); match != nil && v.Release == nil {
+			v.Release = releases.Parse(match[1])
+		}
 	}
 	return v
 }
 
-func (v dynamoVersion) isKnown() bool { return v != dynamoVersion{} }
-
-// isBefore reports whether the release is known to be older than another.
-func (v dynamoVersion) isBefore(major, minor int) bool {
-	return v.isKnown() && cmp.Or(v.major-major, v.minor-minor) < 0
-}
-
-func (v dynamoVersion) String() string {
-	return strconv.Itoa(v.major) + "." + strconv.Itoa(v.minor)
-}
+// String needs a known release.
+func (v dynamoVersion) String() string { return fmt.Sprint(v.Release[0], ".", v.Release[1]) }

@@ -54,13 +54,13 @@ func (d *Deployment) findPlanner(s *service) {
 	d.containers = append(d.containers, planners...)
 
 	config, err := planners[0].plannerConfig()
-	version := cmp.Or(planners[0].dynamoVersion(), chosen[0].dynamoVersion())
+	version := dynamoVersionOf(planners[0], chosen[0])
 	if d.notePassivePlanner(config, version) {
 		return
 	}
 
 	// Before 1.1, the Planner has no optimization_target, and always follows ttft and itl.
-	if version.isBefore(1, 1) {
+	if version.IsBefore(1, 1) {
 		err = fmt.Errorf("that of version %s has other rules than the simulated one of 1.8.0", version)
 	}
 
@@ -70,7 +70,7 @@ func (d *Deployment) findPlanner(s *service) {
 	}
 
 	autoscaler := &Autoscaler{At: locationOf(planners[0].yamlNode), IsPlanner: true}
-	if version.isBefore(1, 8) {
+	if version.IsBefore(1, 8) {
 		autoscaler.OlderVersion = version.String()
 	}
 	for _, site := range d.Sites {
@@ -97,7 +97,7 @@ func (d *Deployment) notePassivePlanner(config gjson.Result, version dynamoVersi
 		return true
 	case !config.Get("no_operation").Bool():
 		return false
-	case version.isKnown() && !version.isBefore(1, 2):
+	case version.Release != nil && !version.IsBefore(1, 2):
 		note := fmt.Sprintf("The Planner of Dynamo %s has no key no_operation, so the run ignores it. To stop the scaling, set its key advisory.",
 			version)
 		d.Sites[0].Notes = append(d.Sites[0].Notes, note)

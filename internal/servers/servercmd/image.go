@@ -5,41 +5,48 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/models/arch"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
 
-// releaseImages match the engines' own images, and a local copy of vLLM's. The tags of others, such as
+// releaseImages capture the tag of the engines' own images, and of a local copy of vLLM's. The tags of others, such as
 // lmcache/vllm-openai, need not be an engine's version.
 var releaseImages = map[string]*lazyregexp.Regexp{
-	"vllm":   lazyregexp.New(`(?:(?:^|/)vllm/vllm-openai[\w-]*:v?|^vllm-openai:v)(\d{1,4}\.\d{1,4}(?:\.\d{1,4})?)`),
-	"sglang": lazyregexp.New(`(?:^|/)lmsysorg/sglang:v?(\d{1,4}\.\d{1,4}(?:\.\d{1,4})?)`),
+	"vllm":   lazyregexp.New(`(?:(?:^|/)vllm/vllm-openai[\w-]*:|^vllm-openai:v)(.+)`),
+	"sglang": lazyregexp.New(`(?:^|/)lmsysorg/sglang:(.+)`),
 }
 
-// llmdImage captures the release of llm-d's image for NVIDIA GPUs.
-var llmdImage = lazyregexp.New(`(?:^|/)llm-d-cuda:v?(\d+\.\d+)(?:\.\d+)?(?:@|$)`)
+// llmdImage captures the tag of llm-d's image for NVIDIA GPUs, without its "v".
+var llmdImage = lazyregexp.New(`(?:^|/)llm-d-cuda:v?(\d[^@]*)`)
 
-// vllmByLLMDRelease has the vLLM that each release of llm-d builds on, from VLLM_COMMIT_SHA in docker/common-versions.
-// Releases 0.10 and 1.0 pin it only for other hardware. They have no Dockerfile.cuda, and list llm-d-cuda without a tag.
-var vllmByLLMDRelease = map[string]string{
-	"0.6":  "0.17.1",
-	"0.7":  "0.19.1",
-	"0.8":  "0.23.0",
-	"0.9":  "0.26.0",
-	"0.10": "0.30.0",
-	"1.0":  "0.30.0",
+// vllmByLLMDTag has the vLLM that each release of llm-d builds on, from VLLM_COMMIT_SHA in docker/common-versions or
+// docker/Dockerfile.cuda. Releases 0.10 and 1.0 pin it only for other hardware. They have no Dockerfile.cuda, and list
+// llm-d-cuda without a tag. A patch release or a release candidate may have another vLLM, so only these tags count.
+var vllmByLLMDTag = map[string]string{
+	"0.5.0": "0.14.1",
+	"0.5":   "0.15.1", "0.5.1": "0.15.1",
+	"0.6": "0.17.1", "0.6.0": "0.17.1",
+	"0.7": "0.19.1", "0.7.0": "0.19.1",
+	"0.8": "0.23.0", "0.8.0": "0.23.0", "0.8.1": "0.23.0",
+	"0.9": "0.26.0", "0.9.0": "0.26.0",
+	"0.10": "0.30.0", "0.10.0": "0.30.0",
+	"1.0": "0.30.0", "1.0.0": "0.30.0",
 }
 
 // ImageVersion returns the version of an engine in a container image, or "".
 func ImageVersion(engine, image string) string {
 	if pattern := releaseImages[engine]; pattern != nil && pattern.MatchString(image) {
-		return pattern.FindStringSubmatch(image)[1]
+		return releases.Numbers(pattern.FindStringSubmatch(image)[1])
 	}
 	if match := llmdImage.FindStringSubmatch(image); match != nil && engine == "vllm" {
-		return vllmByLLMDRelease[match[1]]
+		return vllmByLLMDTag[match[1]]
 	}
 	return ""
 }
+
+// IsLLMDRelease reports whether an image is a numbered one of llm-d, whose vLLM lags behind the newest.
+func IsLLMDRelease(image string) bool { return llmdImage.MatchString(image) }
 
 // EarlierMemoryUtilization returns the default GPU memory utilization of an engine version, if it differs from the
 // default of the oldest simulated version. vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.

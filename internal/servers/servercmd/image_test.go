@@ -27,6 +27,9 @@ func TestOnlyTheImagesOfTheEngineAndOfLLMDGiveAVersion(t *testing.T) {
 		"vllm-openai:1.0":                         "",
 		"lmcache/vllm-openai:v0.3.9":              "",
 
+		"ghcr.io/llm-d/llm-d-cuda:v0.5.0":           "0.14.1",
+		"ghcr.io/llm-d/llm-d-cuda:v0.5.1":           "0.15.1",
+		"ghcr.io/llm-d/llm-d-cuda:v0.9.0-rc1":       "",
 		"ghcr.io/llm-d/llm-d-cuda:v0.8.1":           "0.23.0",
 		"ghcr.io/llm-d/llm-d-cuda:v0.9.0@sha256:ab": "0.26.0",
 		"ghcr.io/llm-d/llm-d-cuda:v0.10.0":          "0.30.0",

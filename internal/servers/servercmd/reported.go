@@ -9,11 +9,11 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/quantity"
 	"github.com/reprise-sim/reprise/internal/models/arch"
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/models/overrides"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
@@ -28,13 +28,11 @@ var reportedNames = map[string]string{
 	"page-size":         "block-size",
 }
 
-var releaseForm = lazyregexp.New(`^\d{1,4}\.\d{1,4}(\.\d{1,4})?`)
-
 // FromReport reconstructs a server's command from the settings that the server reports. reportedKeys lists the keys
 // that the report covers, even with a default value. An unknown engine is read with vLLM's flag names.
 func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 	c = &Command{syntax: cmp.Or(syntaxOf(s.Engine), vllm), isPasted: true, isReported: true, readFile: noFile}
-	c.Version = releaseForm.FindString(strings.TrimPrefix(s.Version, "v"))
+	c.Version = releases.Numbers(s.Version)
 	values := reportedValues(s)
 
 	words := reportedGraphWords(values)
