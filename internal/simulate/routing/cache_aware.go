@@ -22,7 +22,7 @@ func init() {
 	})
 }
 
-// cacheAware is the policy of that name in vllm-router 0.1.17, sglang-router 0.3.2 and smg 1.13
+// cacheAware is the policy of that name in vllm-router 0.2.0, sglang-router 0.3.2 and smg 1.13
 // (policies/cache_aware.rs in each). A target's load is its open requests. Its match is the longest prefix of the
 // prompt that was sent to the target before, as a fraction of the prompt.
 // The holders are the targets with the best match.
@@ -150,12 +150,13 @@ func (p *cacheAware) countOpenRequests(v View) (byTarget []int32) {
 
 func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.leastLoadedTargets.targets) }
 
-// breakTie picks one of equally loaded targets. smg draws one; the other gateways take the first, by Rust's min_by_key.
+// breakTie picks one of equally loaded targets. smg and vllm-router draw one (pick_tied in policies/mod.rs).
+// sglang-router takes the first, by Rust's min_by_key.
 func (p *cacheAware) breakTie(targets []int32) int32 {
-	if p.Gateway == SMG {
-		return p.pickRandom(targets)
+	if p.Gateway == SGLangRouter || (p.Gateway == VLLMRouter && p.TakesFirstOfTied) {
+		return targets[0]
 	}
-	return targets[0]
+	return p.pickRandom(targets)
 }
 
 // firstHolder returns the holder that was sent the matching prefix first. sglang-router's tree likewise returns the

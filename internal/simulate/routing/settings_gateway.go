@@ -15,6 +15,9 @@ type CacheAwareSettings struct {
 	BalanceRelThreshold  float64  `yaml:"balance_rel_threshold" json:"balance_rel_threshold" doc:"cache_aware: ratio of open requests that an imbalance must exceed as well"`
 	EvictionIntervalSecs *float64 `yaml:"eviction_interval_secs" json:"eviction_interval_secs" doc:"cache_aware: time between evictions from its tree; 0: never" null:"120 for vllm_router, otherwise 60"`
 	MaxTreeSize          *int     `yaml:"max_tree_size" json:"max_tree_size" doc:"cache_aware: size of its prefix tree after an eviction, in characters" null:"2²⁵ for vllm_router, otherwise 2²⁶"`
+
+	// TakesFirstOfTied is set for a vllm-router before 0.1.18, which takes the first of equally loaded targets.
+	TakesFirstOfTied bool `yaml:"-" json:"-"`
 }
 
 // LLMDSettings are the keys of `cluster.router:` that llm_d reads. Names and defaults are those of the

@@ -87,6 +87,7 @@ func (r *upstreamReplay) applyLine(line string) error {
 	case "settings":
 		s := routing.Defaults()
 		err := json.Unmarshal([]byte(rest), &s)
+		s.TakesFirstOfTied = true // vllm-router's decisions are those of 0.1.17
 		r.router = routing.NewBreakingTies(s, r.breakTieAsUpstream)
 		return err
 	case "gauges":

@@ -179,7 +179,7 @@ func TestMargins(t *testing.T) {
 	}
 }
 
-// Of cache_aware's gateways, only smg breaks ties at random.
+// Of cache_aware's gateways, sglang-router does not break ties at random.
 func TestTheGatewayDecidesTheTiesOfCacheAware(t *testing.T) {
 	label := func(*instanceCandidate) string { return "the other" }
 	for _, name := range []string{"prefix_hit", "prefix_miss", "load_imbalance"} {
