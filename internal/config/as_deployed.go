@@ -19,6 +19,9 @@ func (b *Base) AsDeployed() (*Base, error) {
 		return b, nil
 	}
 
+	if b.config.showsPrompts {
+		b = b.withShownPrompts(false)
+	}
 	if b.config.engineFlags.given != nil {
 		b = b.clone()
 		b.config.flagSync().dropFlags("engine", "latency")

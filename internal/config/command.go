@@ -54,6 +54,8 @@ type serverFacts struct {
 	Cache   *deploy.ObservedCache `json:"kv_cache,omitempty"`
 	// Adapters is stored beside the command, whose file of --config may list them.
 	Adapters deploy.ServedAdapters `json:"adapters,omitzero"`
+	// Prompts is what a trace has shown about the prompts that their router sees.
+	Prompts promptEvidence `json:"prompts,omitzero"`
 	// Overridden lists the keys of a stored command that the user has replaced, perhaps by their defaults.
 	Overridden []string `json:"overridden,omitempty"`
 	// AdviceByNote maps the text of a note to the advice in it. Copies of a configuration share the map.
@@ -106,6 +108,10 @@ func (s *userServers) restore(record *rundir.ServerCommand) (err error) {
 	if record != nil && record.Servers != nil {
 		err = jsonfield.UnmarshalText(record.Servers, &stored)
 	}
+	if record != nil { // up to version 0.20.0, this flag counted as unmodelled
+		record.Unmodelled = slices.DeleteFunc(record.Unmodelled, func(flag string) bool { return flag == scaleOutOption })
+	}
+
 	s.commandRecord = record
 	s.fleet = stored.Fleet
 	s.serverFacts = stored.serverFacts
@@ -122,6 +128,14 @@ type serverKeySync struct {
 
 func (c *Config) serverSync() serverKeySync { return serverKeySync{&c.userServers, c} }
 
+// router returns the user's router, or nil.
+func (s *userServers) router() *fleetcmd.Router {
+	if s.fleet == nil {
+		return nil
+	}
+	return s.fleet.Router
+}
+
 // AdapterPaths returns the paths of the LoRA adapters that the server command lists, by their names.
 func (c *Config) AdapterPaths() map[string]string {
 	if c.userServers.fleet == nil {
@@ -136,6 +150,10 @@ func (b *Base) Fleet() *fleetcmd.Fleet { return b.config.userServers.fleet }
 // applySources sets keys from a server's command line or a deployment. It runs before the other arguments are applied,
 // so that they override these keys.
 func (s serverKeySync) applySources(sources *Sources) error {
+	if len(sources.Deployments) > 0 || sources.ServerCommand != "" { // they replace the servers of a stored run
+		s.Prompts = promptEvidence{}
+	}
+
 	switch deployed := len(sources.Deployments) > 0; {
 	case deployed && sources.ServerCommand != "":
 		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).
@@ -397,6 +415,7 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	findings.Join(s.draftShapeFindings(pools)...)
 	findings.Join(s.startupFindings(pools)...)
 	findings.Join(s.kvEventFindings(pools)...)
+	findings.Join(s.hiddenPromptFindings(pools)...)
 
 	// A note on the router matters only if a router has a choice,
 	// and one on an autoscaler only if the run lacks that autoscaler. One on its settings matters only if the run has it.

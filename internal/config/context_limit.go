@@ -17,11 +17,15 @@ import (
 // This file gives the servers the context that real ones would have: their model's, or less if only that lets them start.
 
 // AsMeasured returns a copy of b for servers whose measurements are at hand. These show that the servers have started, and
-// which requests they took. So none of their defaults is lowered, and only a stated context limits a request.
+// which requests they took. So none of their defaults is lowered, and only a stated context limits a request. They also
+// show the cache hits that the servers had, of which the user's router therefore loses none.
 func (b *Base) AsMeasured() *Base {
 	measured := b.clone()
 	measured.config.isOfMeasuredServers = true
-	return measured
+	if measured.config.userServers.Prompts.ReadsSessions {
+		measured.config.unsetKey(sharingKey)
+	}
+	return measured.WithShownPrompts()
 }
 
 // longestCallFunc returns the most tokens of a prompt and its output, among the calls whose prompt is within a bound.

@@ -71,8 +71,10 @@ func (s flagSync) takeFlag(origin keys.Origin, value string) bool {
 }
 
 // applyDependentInputs applies the inputs whose meaning depends on all others: first the descriptions of the servers,
-// and then the [engineFlags].
+// then the [engineFlags], and last the mode of the user's own router.
 func (s flagSync) applyDependentInputs() {
+	defer s.config.serverSync().settleOwnRouter()
+
 	hasFlags := s.given != nil || s.replacedKeys != nil || s.hasWeightsFromFlag()
 	if !hasFlags || s.appliedFingerprint == s.fingerprint() {
 		s.config.applyDescriptions()

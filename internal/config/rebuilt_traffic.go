@@ -187,22 +187,32 @@ func (c *Config) addsRouter() bool {
 	return isArgument && c.userServers.deployment != nil && c.userServers.deployment.Router == nil
 }
 
-// observedFleet returns a plan for the servers as deployed, with the observed number of instances and the original
-// arrival times. If their router is unknown, it chooses one that suits the guessed source of the cache hits.
-func (c *Config) observedFleet(rebuilt *frommetrics.Traffic) (_ *simulate.Plan, hasRouter bool, _ error) {
+// deployedServers returns the servers as deployed, for a run that is compared with their own measurements.
+func (c *Config) deployedServers() (*Base, error) {
 	unresolved := new(keys.Copy(*c))
 	unresolved.unresolve()
 	unresolved.userServers.ownedGPUs = 0
 	deployed, err := (&Base{unresolved}).AsDeployed()
 	if err != nil {
+		return nil, err
+	}
+
+	deployed = deployed.Without("limits", "metrics", "output", "cluster.faults").AsMeasured().withShownPrompts(false)
+	if d := deployed.Deployment(); d != nil && len(d.Sites) > 0 && d.Sites[0].GPU != "" {
+		deployed.config.keyTracker.Set(tunable.GPU + "=" + strconv.Quote(d.Sites[0].GPU))
+	}
+	return deployed, nil
+}
+
+// observedFleet returns a plan for the servers as deployed, with the observed number of instances and the original
+// arrival times. If their router is unknown, it chooses one that suits the guessed source of the cache hits.
+func (c *Config) observedFleet(rebuilt *frommetrics.Traffic) (_ *simulate.Plan, hasRouter bool, _ error) {
+	deployed, err := c.deployedServers()
+	if err != nil {
 		return nil, false, err
 	}
 
 	var set []string
-	if d := deployed.Deployment(); d != nil && len(d.Sites) > 0 && d.Sites[0].GPU != "" {
-		set = append(set, tunable.GPU+"="+strconv.Quote(d.Sites[0].GPU))
-	}
-
 	hasRouter = deployed.Mentions("cluster.router")
 	if !hasRouter {
 		router := "least_loaded"
@@ -212,7 +222,7 @@ func (c *Config) observedFleet(rebuilt *frommetrics.Traffic) (_ *simulate.Plan, 
 		set = append(set, tunable.Router+"="+router)
 	}
 
-	resolved, err := deployed.Without("arrival", "limits", "metrics", "output", "cluster.faults").AsMeasured().config.With(set...)
+	resolved, err := deployed.Without("arrival").config.With(set...)
 	if err == nil && c.loweredByEngine != nil {
 		err = resolved.resolveWithLimits(c.loweredByEngine)
 	}

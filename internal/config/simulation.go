@@ -170,6 +170,9 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		s.trace = cfg.checkRebuiltTraffic(s.trace)
 	}
 
+	if err == nil && o.predictionDir == "" {
+		plan, err = s.planForPrompts(plan, o.Trace == nil)
+	}
 	if err == nil {
 		plan, err = cfg.planThatStarts(plan, s.trace)
 	}

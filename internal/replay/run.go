@@ -298,6 +298,7 @@ func (r *Replay) runInfo(repetition int) (*rundir.Info, error) {
 		Models:      r.sentModels(),
 	}
 	liveInfo.MadeUpPrompts = r.makesUpPrompts()
+	liveInfo.SendsText = r.sendsText()
 	liveInfo.Workload, err = r.storedWorkload(repetition)
 	if err != nil {
 		return nil, err

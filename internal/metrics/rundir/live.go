@@ -36,6 +36,8 @@ type Live struct {
 	// MadeUpPrompts is set if most prompts were made up, because the trace lacks their tokens or the servers could
 	// not be sent them. Version 0.11.0 and earlier did not record that.
 	MadeUpPrompts bool `json:"made_up_prompts,omitempty"`
+	// SendsText is set if the prompts go out as text, and not as token ids.
+	SendsText bool `json:"-"`
 	// Models lists the LoRA adapters and the models among which the calls were divided. It is nil if all went to the
 	// model of the targets.
 	Models []string `json:"models,omitempty"`

@@ -9,6 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/simulate"
 )
 
 // setVerdictAndTexts decides whether the run meets an SLO that the user gave. It turns d.Text, which has the misses and
@@ -129,7 +132,16 @@ func (d *diagnoser) sameGPUsSentence() string {
 	if i < 0 {
 		return ""
 	}
-	return "The SLO can be met without more GPUs, with " + changes[i].Flags + "."
+	return "The SLO can be met without more GPUs, with " + human.Join(" and ", changes[i].Flags, changes[i].serverFlag()) + "."
+}
+
+// serverFlag names what the user's real servers need for a change besides its settings, or is "".
+func (c *Change) serverFlag() string {
+	asksForTokens := func(p simulate.Pool) bool { return fleetcmd.AsksForTokens(p.Router) }
+	if c.point == nil || !slices.ContainsFunc(c.point.Plan.Pools, asksForTokens) || !c.point.Base.HidesPrompts() {
+		return ""
+	}
+	return "--" + servercmd.ScaleOutFlag + " on the servers"
 }
 
 // furtherCausesSentence is [Diagnosis.furtherCauseLines] for a paragraph.

@@ -225,7 +225,12 @@ func compareLog(ctx context.Context, scope *space.Scope) (*speedComparison, erro
 	}
 
 	fit := func(ctx context.Context) (*fit.Outcome, error) {
-		correction, err := fit.PrepareCorrectionOfLog(withoutLoad(today.Base), "the log", log)
+		logged, err := today.Base.WithLoggedHits(log)
+		if err != nil {
+			return nil, err
+		}
+
+		correction, err := fit.PrepareCorrectionOfLog(withoutLoad(today.Base), "the log", logged)
 		if err != nil {
 			return nil, err
 		}

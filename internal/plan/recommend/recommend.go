@@ -94,6 +94,8 @@ func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) 
 	if err := trialBuilder.Open(s.Base, nil); err != nil {
 		return nil, err
 	}
+	s.Base = s.Base.WithShownPrompts() // launch.sh and the edited files give the servers that flag
+
 	if err := s.checkAutoscalerLog(); err != nil {
 		return nil, err
 	}

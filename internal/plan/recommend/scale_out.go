@@ -26,14 +26,8 @@ var enableScaleOut = servercmd.Change{Name: servercmd.ScaleOutFlag, Option: "--"
 func (e *deploymentEditor) hiddenPrompts(i int) servercmd.HiddenPrompts {
 	pool, userPool := &e.best.Plan.Pools[i], e.files.Pools[i]
 	routerHasChoice := pool.Instances*pool.Engine.DPSize > 1 || pool.Scaling.Policy != fleet.None || e.scope.TunesAutoscaler
-	if !routerHasChoice || !userPool.Command().LacksScaleOut() {
+	if !routerHasChoice || !userPool.Command().LacksScaleOut() || e.files.Router.NeverAsksForTokens(userPool.Role) {
 		return servercmd.HidesNone
-	}
-
-	if r := e.files.Router; r != nil {
-		if _, untranslatable := r.Translate(userPool.Role); untranslatable != nil { // the simulated router stands in for it
-			return servercmd.HidesNone
-		}
 	}
 	return launch.HiddenPrompts(pool, userPool.Command())
 }
@@ -81,7 +75,7 @@ func describeScaleOutStep(ctx context.Context, scope *space.Scope, best *sweep.P
 	if trial.Status == study.OK {
 		target := &scope.Lab.Target
 		result := trial.ResultUnder(target)
-		step += ", which gives " + result.Describe(target.SLA, "an SLO attainment of ", "")
+		step += ", which for such traffic gives " + result.Describe(target.SLA, "an SLO attainment of ", "")
 	}
 	return step, nil
 }

@@ -18,6 +18,7 @@ import (
 type openedTrace struct {
 	trace  trace.Trace
 	digest string
+	opener *config.Base // the configuration that has opened the trace, or nil
 }
 
 // Open reads the traces of a grid. A grid's only trace stays in memory, unless it is large and has an excerpt. Of
@@ -50,7 +51,7 @@ func (tb *TrialBuilder) Open(base *config.Base, g Grid) error {
 		if tokens := tb.sharedContexts.ofMeans(cfg); tokens > 0 {
 			cfg = withContext(cfg, tokens)
 		}
-		t, err := cfg.OpenTrace()
+		t, err := cfg.OpenTraceForFleet()
 		if err != nil {
 			return err
 		}
@@ -71,6 +72,8 @@ func (tb *TrialBuilder) Open(base *config.Base, g Grid) error {
 		if g.Size() <= maxPooled || AreSmallTraces(opened...) {
 			entry.trace = transform.Pooled(entry.trace)
 		}
+
+		entry.opener = cfg
 
 		// Opening a trace can add to its settings, so it is stored under both keys.
 		tb.tracesBySettings[keyBeforeOpen] = entry

@@ -121,6 +121,8 @@ func (tb *TrialBuilder) Point(cfg *config.Base) (*Point, error) {
 		cfg = withContext(cfg, tokens)
 	}
 
+	cfg = cfg.WithPromptsOf(tb.tracesBySettings[traceKey(cfg)].opener)
+
 	resolved, err := cfg.Resolve()
 	if err != nil {
 		tb.lendTraceToRemedies(err, cfg)

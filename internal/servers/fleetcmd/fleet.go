@@ -145,6 +145,11 @@ func Find(words []script.Word, env script.Environment, read func(path string) ([
 func (s *Script) addRouter(call script.Call) bool {
 	r := parseRouter(call)
 	if r != nil {
+		for _, earlier := range s.otherCalls { // such as pip install
+			if !r.HasVersion() {
+				r.readVersion(earlier.Words)
+			}
+		}
 		s.Routers = append(s.Routers, r)
 		s.routerCalls = append(s.routerCalls, call)
 	} else {

@@ -143,7 +143,8 @@ type Router struct {
 	flags         map[string][]script.Word // values by flag name, without the leading dashes
 	workersByRole map[string][]script.Word // the URLs of each role
 
-	guardedByVariable bool // [guardVariable] is set in the router's environment
+	guardedByVariable bool   // [guardVariable] is set in the router's environment
+	version           string // of vllm-router, or "" for the newest
 }
 
 // EndpointPicker returns the router of an InferencePool. declaredAt locates the router in the user's files.
@@ -193,6 +194,7 @@ func parseRouter(call script.Call) *Router {
 			flags:         map[string][]script.Word{},
 			workersByRole: map[string][]script.Word{},
 		}
+		router.readVersion(slices.Concat(call.Launcher, call.Words[:i+1]))
 		router.guardedByVariable = call.Variables[guardVariable] != nil
 		if router.IsDynamo() {
 			variables := maps.Clone(call.Variables)

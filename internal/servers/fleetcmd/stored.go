@@ -25,6 +25,7 @@ type storedPool struct {
 type storedRouter struct {
 	Name      string   `json:"name"`
 	Mode      string   `json:"mode,omitempty"` // of the program's default policy
+	Version   string   `json:"version,omitempty"`
 	Arguments []string `json:"arguments,omitempty"`
 	Guarded   bool     `json:"guarded_by_variable,omitempty"`
 }
@@ -47,6 +48,7 @@ func (f *Fleet) toStored(v *servercmd.Variables) (s storedFleet) {
 		s.Router = &storedRouter{
 			Name:    r.Name(),
 			Mode:    r.program.modeByPolicy[r.program.defaultPolicy],
+			Version: r.version,
 			Guarded: r.guardedByVariable,
 		}
 		for _, name := range slices.Sorted(maps.Keys(r.flags)) {
@@ -94,6 +96,7 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 				flags:             map[string][]script.Word{},
 				workersByRole:     map[string][]script.Word{},
 				guardedByVariable: r.Guarded,
+				version:           r.Version,
 			}
 			f.Router.parseArgs(servercmd.RestoredWords(r.Arguments...))
 		}

@@ -117,6 +117,11 @@ func readContainer(mapping *nestedMapping) *container {
 	}
 
 	c.Script = *parsed
+	for _, router := range c.Routers {
+		if !router.HasVersion() {
+			router.ReadVersion(c.image)
+		}
+	}
 	if pickerImage.MatchString(c.image) {
 		c.Routers = append(c.Routers, fleetcmd.EndpointPicker(mapping.get("image").word()))
 	}

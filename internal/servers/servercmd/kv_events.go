@@ -14,8 +14,7 @@ var eventsEnabled = map[*engineSyntax]*lazyregexp.Regexp{
 // LacksKVEvents reports whether the server is a Dynamo worker whose flags do not enable KV events. It is false if an
 // unread file or an unresolved variable may hold their configuration.
 func (c *Command) LacksKVEvents() bool {
-	hasUnreadFile := c.isRestored && c.flagValues["config"] != ""
-	if !c.IsDynamo() || eventsEnabled[c.syntax] == nil || hasUnreadFile {
+	if !c.IsDynamo() || eventsEnabled[c.syntax] == nil || c.HasUnreadConfig() {
 		return false
 	}
 

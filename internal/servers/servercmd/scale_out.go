@@ -46,6 +46,9 @@ func (c *Command) LacksScaleOut() bool {
 	return c.syntax == vllm && speaksHTTP && !hasRoutes
 }
 
+// HasUnreadConfig reports whether the command is a stored one whose file of --config may hold further flags.
+func (c *Command) HasUnreadConfig() bool { return c.isRestored && c.flagValues["config"] != "" }
+
 // EnableScaleOut gives the line [ScaleOutFlag], once.
 func (l *Line) EnableScaleOut() {
 	l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.setsFlag(ScaleOutFlag) })

@@ -153,10 +153,10 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 		looksUp := len(call.Words) > 1 &&
 			call.Words[0].Text() == "command" &&
 			strings.EqualFold(call.Words[1].Text(), "-v")
-		if looksUp || slices.Contains(nonLaunchers, path.Base(call.Words[0].Text())) {
-			continue
-		}
-		if isRouter(call) {
+		launchesNothing := looksUp || slices.Contains(nonLaunchers, path.Base(call.Words[0].Text()))
+		installs := len(call.Words) > 1 && call.Words[1].Text() == "install" // it may pin the router's version
+		startsRouter := (installs || !launchesNothing) && isRouter(call)
+		if launchesNothing || startsRouter {
 			continue
 		}
 

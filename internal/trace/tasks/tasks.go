@@ -138,6 +138,9 @@ func IsRequestLog(h trace.Header) bool {
 	return h.Source.Format == "csv" || h.Source.Format == "json-log"
 }
 
+// ShowsToolCall reports whether a node is a tool run, or a call that asked for one.
+func ShowsToolCall(n *trace.Node) bool { return n.Kind == trace.Tool || AsksForTool(n) }
+
 // AsksForTool reports whether a call's recorded output ended with a tool call, in OpenAI's or Anthropic's API.
 func AsksForTool(n *trace.Node) bool {
 	return n.Details != nil && (n.Details.Finish == "tool_calls" || n.Details.Finish == "tool_use")

@@ -89,7 +89,7 @@ func readCalls(t trace.Trace, c *config.Config) (*Traffic, error) {
 
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := 0; i < len(task.Nodes) && (len(traffic.promptLengths) < maxCalls || !report.Independent); i++ {
-			traffic.CallsTools = traffic.CallsTools || showsToolCall(&task.Nodes[i])
+			traffic.CallsTools = traffic.CallsTools || tasks.ShowsToolCall(&task.Nodes[i])
 			if n := &task.Nodes[i]; n.Kind == trace.LLM {
 				traffic.promptLengths = append(traffic.promptLengths, n.InputTokens)
 				traffic.longestCall = max(traffic.longestCall, int(n.InputTokens)+int(n.OutputTokens))
@@ -109,11 +109,6 @@ func readCalls(t trace.Trace, c *config.Config) (*Traffic, error) {
 		traffic.longestCall = traffic.PromptQuantile(1) + traffic.longestOutput
 	}
 	return traffic, err
-}
-
-// showsToolCall reports whether a node is a tool run, or a call that asked for one.
-func showsToolCall(n *trace.Node) bool {
-	return n.Kind == trace.Tool || tasks.AsksForTool(n)
 }
 
 // Released returns the number of calls that were read.
