@@ -109,6 +109,11 @@ func runBaseline(ctx context.Context, settled *search.Settled, answer *Answer) (
 	}
 
 	for _, f := range outcome.Point.WeighAssumedVersion(outcome.Findings()) {
+		// Here --router restricts only the search, which has tried the user's own router with its flag.
+		if f.Advice.Key == tunable.Router && scope.Base.HidesPrompts() && scope.Base.Fleet().Router != nil {
+			f.Text, f.Advice = f.Advice.RemoveFrom(f.Text), advice.Advice{}
+		}
+
 		if isShownOfBaseline(f) && !slices.Contains(answer.Findings, f) {
 			findings.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}

@@ -14,7 +14,7 @@ import (
 func TestOnlyServersWithAKeyGetTheFlagForTheirRouter(t *testing.T) {
 	const (
 		server = "image: 'vllm/vllm-openai:v0.36.0', args: [meta-llama/Llama-3.1-8B-Instruct, --port=1"
-		router = "}, {name: router, command: [vllm-router, --service-discovery], image: 'vllm/vllm-router:v0.2.0'"
+		router = "}\n      - {name: router, command: [vllm-router, --service-discovery], image: 'vllm/vllm-router:v0.2.0'"
 		secret = ", env: [{name: VLLM_API_KEY, valueFrom: {secretKeyRef: {name: a, key: b}}}]"
 	)
 
