@@ -13,26 +13,26 @@ import (
 
 func TestOnlyServersWithAKeyGetTheFlagForTheirRouter(t *testing.T) {
 	const (
-		server = "image: 'vllm/vllm-openai:v0.36.0', args: [meta-llama/Llama-3.1-8B-Instruct, --port=1"
-		router = "}\n      - {name: router, command: [vllm-router, --service-discovery], image: 'vllm/vllm-router:v0.2.0'"
+		server = "resources: {limits: {nvidia.com/gpu: 1}}, image: 'vllm/vllm-openai:v0.36.0', args: [meta-llama/Llama-3.1-8B-Instruct, --port=1"
+		router = "command: [vllm-router, --service-discovery], image: 'vllm/vllm-router:v0.2.0'"
 		secret = ", env: [{name: VLLM_API_KEY, valueFrom: {secretKeyRef: {name: a, key: b}}}]"
 	)
 
 	for _, c := range []struct {
-		name, containers string
-		flagsInFile      int
-		isByHand         bool
+		name, server, router string
+		flagsInFile          int
+		isByHand             bool
 	}{
-		{name: "no key", containers: server + "]" + router, isByHand: true},
-		{name: "a key", containers: server + ", --api-key=k]" + router, flagsInFile: 1},
-		{name: "a key in a Secret", containers: server + "]" + secret + router, flagsInFile: 1},
-		{name: "the flag already", containers: server + ", --enable-scale-out]" + router, flagsInFile: 1},
-		{name: "an old vLLM", containers: strings.Replace(server, "0.36", "0.29", 1) + ", --api-key=k]" + router},
-		{name: "an old router", containers: server + "]" + strings.Replace(router, "0.2.0", "0.1.16", 1)},
+		{name: "no key", server: server + "]", router: router, isByHand: true},
+		{name: "a key", server: server + ", --api-key=k]", router: router, flagsInFile: 1},
+		{name: "a key in a Secret", server: server + "]" + secret, router: router, flagsInFile: 1},
+		{name: "the flag already", server: server + ", --enable-scale-out]", router: router, flagsInFile: 1},
+		{name: "an old vLLM", server: strings.Replace(server, "0.36", "0.29", 1) + ", --api-key=k]", router: router},
+		{name: "an old router", server: server + "]", router: strings.Replace(router, "0.2.0", "0.1.16", 1)},
 	} {
 		base, err := config.LoadBase(config.Sources{
 			Trace:       []string{chatLogPath},
-			Deployments: []string{writeManifest(t, c.containers)},
+			Deployments: []string{writeManifest(t, c.server, c.router)},
 			Set:         []string{"sla.ttft_ms=5000", "latency.gpu=h100-sxm"},
 		})
 		expect.NoError(t, err)
@@ -44,6 +44,7 @@ func TestOnlyServersWithAKeyGetTheFlagForTheirRouter(t *testing.T) {
 		answer.scaleOutStep, err = describeScaleOutStep(context.Background(), s.space.Scope(), best.Point)
 		expect.NoError(t, err)
 		editDeployment(s.space.Scope(), best, answer)
+		expect.NoError(t, answer.NotEdited)
 
 		_, objects, _ := strings.Cut(string(answer.Edited), "kind:") // the steps by hand stand before them
 		byHand := strings.Join(answer.Deployment.ByHand, "\n")
