@@ -20,15 +20,7 @@ type requestParser func(c *call, r *http.Request, body []byte) ([]*call, respons
 func (s *Server) generationHandler(errFormat errorFormat, parse requestParser) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := &call{}
-		var calls []*call
-		var format responseFormat
-		body, apiErr := readBody(w, r)
-		if apiErr == nil {
-			c.loraPath, apiErr = s.readLoRAPath(body)
-		}
-		if apiErr == nil {
-			calls, format, apiErr = parse(c, r, body)
-		}
+		calls, format, apiErr := s.readCalls(w, r, c, parse)
 		if apiErr != nil {
 			rejectRequest(w, apiErr, errFormat, bool(c.Stream))
 			return
@@ -36,6 +28,20 @@ func (s *Server) generationHandler(errFormat errorFormat, parse requestParser) h
 
 		s.serveCalls(w, r, calls, format)
 	}
+}
+
+// readCalls reads the body of a request, and gives it to its parser.
+func (s *Server) readCalls(
+	w http.ResponseWriter, r *http.Request, c *call, parse requestParser,
+) ([]*call, responseFormat, *apiError) {
+	body, apiErr := readBody(w, r)
+	if apiErr == nil {
+		c.loraPath, apiErr = s.readLoRAPath(body)
+	}
+	if apiErr != nil {
+		return nil, nil, apiErr
+	}
+	return parse(c, r, body)
 }
 
 // jsonHandler returns the handler of an endpoint that does not generate.

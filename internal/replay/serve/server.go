@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // Options configures a [Server].
@@ -45,6 +47,8 @@ type Options struct {
 	SGLangAdapterNames bool
 	// ImageTokens returns the number of tokens for an image of a size in pixels. If it is nil, images are rejected.
 	ImageTokens func(width, height int) int
+	// WorkerRoutes says what routers get from the engine of the user's server command.
+	WorkerRoutes servercmd.WorkerRoutes
 	// Events, if set, receives the content of calls for publishing KV events.
 	Events *KVEvents
 	// Now supplies response timestamps; nil means time.Now.
@@ -106,6 +110,8 @@ func NewServer(backend *Backend, options Options) *Server {
 	s.mux.HandleFunc("GET /health", s.handleHealth)
 	s.mux.HandleFunc("GET /openapi.json", s.handleOpenAPI)
 	s.mux.Handle("GET /metrics", exporter.handler())
+	s.addRenderRoutes()
+	s.addWorkerPages()
 	return s
 }
 

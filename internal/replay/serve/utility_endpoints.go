@@ -63,23 +63,30 @@ func (s *Server) handleHealth(w http.ResponseWriter, _ *http.Request) {
 // handleOpenAPI lists the routes and request fields, which some clients use to detect features.
 func (s *Server) handleOpenAPI(w http.ResponseWriter, _ *http.Request) {
 	get := map[string]any{"get": struct{}{}}
+	paths := map[string]any{
+		"/v1/completions":           postRouteSchema(completionRequest{}),
+		"/v1/chat/completions":      postRouteSchema(chatRequest{}),
+		"/v1/responses":             postRouteSchema(responsesRequest{}),
+		"/v1/messages":              postRouteSchema(messagesRequest{}),
+		"/v1/messages/count_tokens": postRouteSchema(countRequest{}),
+		"/inference/v1/generate":    postRouteSchema(generateRequest{}),
+		"/tokenize":                 postRouteSchema(tokenizeRequest{}),
+		"/detokenize":               postRouteSchema(detokenizeRequest{}),
+		"/v1/models":                get,
+		"/version":                  get,
+		"/health":                   get,
+		"/metrics":                  get,
+	}
+	if s.options.WorkerRoutes.Renders {
+		for _, api := range s.renderedAPIs() {
+			paths[api.renderPath()] = postRouteSchema(api.request)
+		}
+	}
+
 	sendJSON(w, map[string]any{
 		"openapi": "3.1.0",
 		"info":    map[string]string{"title": "Reprise simulated server", "version": vllmVersion},
-		"paths": map[string]any{
-			"/v1/completions":           postRouteSchema(completionRequest{}),
-			"/v1/chat/completions":      postRouteSchema(chatRequest{}),
-			"/v1/responses":             postRouteSchema(responsesRequest{}),
-			"/v1/messages":              postRouteSchema(messagesRequest{}),
-			"/v1/messages/count_tokens": postRouteSchema(countRequest{}),
-			"/inference/v1/generate":    postRouteSchema(generateRequest{}),
-			"/tokenize":                 postRouteSchema(tokenizeRequest{}),
-			"/detokenize":               postRouteSchema(detokenizeRequest{}),
-			"/v1/models":                get,
-			"/version":                  get,
-			"/health":                   get,
-			"/metrics":                  get,
-		},
+		"paths":   paths,
 	})
 }
 
