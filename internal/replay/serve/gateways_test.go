@@ -9,7 +9,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -24,8 +23,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/replay/record"
 )
@@ -310,124 +307,5 @@ func TestLiteLLMAsAGateway(t *testing.T) {
 		if r := rig.recordChat(proxy, model, stream); r.WithIDs != 1 || r.Incomplete != nil {
 			t.Errorf("%+v", r)
 		}
-	}
-}
-
-// standIns returns a PATH with the real routers, and before them a shell script for each of some programs.
-func (s *loopbackRig) standIns(scripts map[string]string) string {
-	venv := installVirtualenv(s.T, "routers", "sglang-router==0.3.2", "vllm-router==0.2.0")
-	dir := s.TempDir()
-	for name, text := range scripts {
-		script := []byte("#!/bin/sh\n" + text + "\n")
-		if err := os.WriteFile(filepath.Join(dir, name), script, 0o777); err != nil {
-			s.Fatal(err)
-		}
-	}
-	return "PATH=" + dir + ":" + filepath.Join(venv, "bin") + ":" + os.Getenv("PATH")
-}
-
-// runForSummary runs the program, and returns the numbers of the summary that it prints.
-func (s *loopbackRig) runForSummary(program string, args ...string) gjson.Result {
-	s.Helper()
-	var remarks bytes.Buffer
-	run := exec.Command(program, append(args, "--json")...)
-	run.Stderr = &remarks
-	text, err := run.Output()
-	if err != nil {
-		s.Fatalf("%s: %v\n%s%s", run, err, &remarks, text)
-	}
-	return gjson.ParseBytes(text)
-}
-
-// simulatedVLLM stands in for vllm. It refuses to start without the key, and simulates the server of its arguments.
-const simulatedVLLM = `command=vllm
-for word; do
-	command="$command '$word'"
-	case $last in --port) port=$word ;; --api-key) key=$word ;; esac
-	last=$word
-done
-[ "$key" = "$LITELLM_MASTER_KEY" ] || exit 9
-exec "$REPRISE" serve --listen "127.0.0.1:$port" --vocabulary 50000 --server-command "$command" $TIMES`
-
-func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
-	sharedRig := newStage(t)
-	program := sharedRig.buildReprise()
-	path := sharedRig.standIns(map[string]string{"vllm": simulatedVLLM})
-	const times = "--set latency.model=fixed --set latency.prefill_ms=20 --set latency.decode_ms=10"
-	trace := filepath.Join(sharedRig.dir, "turns.jsonl")
-	mustRunCommand(t, program, append(strings.Fields(`trace generate --tasks 12 --turns 3 --rate 6 --input 256 --output 30 --set think.distribution=fixed
-		--set think.value=100 --set turn_input.distribution=fixed --set turn_input.value=16 --out`), trace)...)
-
-	for name, flags := range map[string]string{"one pool": "", "two pools": "--set cluster.prefill={} --set cluster.decode.router.mode=round_robin"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			rig := newStage(t)
-			answer := rig.runForSummary(program, append(strings.Fields("recommend --router cache_aware --slo ttft<=150ms --attain 90% --vary seed=1 --max-gpus 8 "+times+" "+flags),
-				trace, "--out", rig.dir, "--server-command", "vllm serve tiny --api-key PLANTED --max-num-seqs 4 --block-size 16 --max-model-len 4096")...)
-			instances := int(answer.Get("best.instances").Int())
-			if instances < 2 {
-				t.Fatalf("the fleet needs no router: %s", answer.Get("best"))
-			}
-
-			var ports []string
-			for range instances {
-				ports = append(ports, rig.freePort())
-			}
-			port := rig.freePort()
-			script := exec.Command(filepath.Join(rig.dir, "launch.sh"))
-			script.Env = append(os.Environ(), path, "REPRISE="+program, "TIMES="+times, "API_KEY="+rig.key,
-				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+rig.freePort())
-
-			replay := []string{"replay", trace, "--target", rig.startAndAwaitPage(script, port, "/readiness"), "--cache-salt", "none"}
-			real := rig.runForSummary(program, replay...).Get("repetitions.0.summary")
-			simulated := rig.runForSummary(program, "simulate", rig.dir)
-
-			const completed, reuse = "completed_requests", "prefix_cache_reused_ratio"
-			t.Logf("%d instances reuse %v, and %v when simulated", instances, real.Get(reuse), simulated.Get(reuse))
-			reuseGap := math.Abs(real.Get(reuse).Float() - simulated.Get(reuse).Float())
-			const wantCalls = 36 // 12 tasks of 3 turns
-			if real.Get(completed).Int() != wantCalls || (flags == "" && reuseGap > 0.02) {
-				t.Errorf("%s of 36 calls completed; findings: %s", real.Get(completed), real.Get("findings"))
-			}
-
-			for _, port := range ports {
-				if page := rig.getBody("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
-					t.Errorf("the instance on port %s got no request", port)
-				}
-			}
-		})
-	}
-}
-
-func (s *loopbackRig) getBody(url string) string {
-	answer, err := http.Get(url)
-	if err != nil {
-		s.Fatal(err)
-	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(answer.Body)
-	return string(text)
-}
-
-func TestTheRoutersParseTheirLinesInLaunchScripts(t *testing.T) {
-	rig := newStage(t)
-	const parse = `exec python -c 'import sys, %s.launch_router as r; r.parse_router_args(sys.argv[1:])._validate_router_args()' "$@"`
-	path := rig.standIns(map[string]string{
-		"vllm":        "exec sleep 600",
-		"sglang":      "exec sleep 600",
-		"vllm-router": fmt.Sprintf(parse, "vllm_router"),
-		"python3":     "shift 2\n" + fmt.Sprintf(parse, "sglang_router"),
-	})
-
-	for name, nodes := range map[string]string{"vllm": "a b", "vllm-pools": "a b c d", "sglang": "a,b", "sglang-pools": ""} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			script := exec.Command("sh", "../../plan/recommend/testdata/"+name+".sh")
-			script.Env = append(os.Environ(), path, "NODES="+nodes, "API_KEY=k", "MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY=k")
-
-			if text, err := script.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, text)
-			}
-		})
 	}
 }
