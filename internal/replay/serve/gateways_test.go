@@ -73,11 +73,11 @@ func (s *loopbackRig) startProcess(page, name string, args ...string) (url strin
 	for _, arg := range args {
 		server.Args = append(server.Args, strings.ReplaceAll(arg, "PORT", port))
 	}
-	return s.startAndAwaitPage(server, port, page)
+	return s.startServer(server)(port, page)
 }
 
-// startAndAwaitPage runs a server until a page is there on its port.
-func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (url string) {
+// startServer runs a server until the test ends. It returns a function that waits until a page is there on a port.
+func (s *loopbackRig) startServer(server *exec.Cmd) (awaitPage func(port, page string) (url string)) {
 	var log bytes.Buffer
 	server.Stdout, server.Stderr = &log, &log
 	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -97,18 +97,20 @@ func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (ur
 		<-ended
 	})
 
-	defer time.AfterFunc(10*time.Minute, func() {
-		syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
-	}).Stop()
-	for url = "http://127.0.0.1:" + port; ; {
-		answer, err := http.Get(url + page)
-		if err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK {
-			return url
-		}
-		select {
-		case <-ended:
-			s.Fatalf("%s has not become ready:\n%s", server, &log)
-		case <-time.After(200 * time.Millisecond):
+	return func(port, page string) (url string) {
+		defer time.AfterFunc(10*time.Minute, func() {
+			syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
+		}).Stop()
+		for url = "http://127.0.0.1:" + port; ; {
+			answer, err := http.Get(url + page)
+			if err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK {
+				return url
+			}
+			select {
+			case <-ended:
+				s.Fatalf("%s has not become ready:\n%s", server, &log)
+			case <-time.After(200 * time.Millisecond):
+			}
 		}
 	}
 }

@@ -65,11 +65,12 @@ const (
 
 // launchFleet runs the launch.sh in the rig's folder, and returns the router's URL.
 func (s *loopbackRig) launchFleet(tap *workerTap, numInstances int, variables ...string) string {
-	var ports []string
+	var ports, hiddenPorts []string
 	for worker := range numInstances {
 		hiddenPort := s.freePort()
 		port := tap.listenBefore(s, worker, hiddenPort)
 		ports = append(ports, port)
+		hiddenPorts = append(hiddenPorts, hiddenPort)
 		variables = append(variables, "BEHIND_"+port+"="+hiddenPort)
 	}
 
@@ -78,7 +79,13 @@ func (s *loopbackRig) launchFleet(tap *workerTap, numInstances int, variables ..
 	script.Env = append(os.Environ(), "TIMES="+fixedTimes, "API_KEY="+s.key,
 		"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+s.freePort())
 	script.Env = append(script.Env, variables...)
-	return s.startAndAwaitPage(script, port, "/readiness")
+	awaitPage := s.startServer(script)
+
+	for _, hiddenPort := range hiddenPorts {
+		awaitPage(hiddenPort, "/health")
+	}
+	tap.isOpen.Store(true)
+	return awaitPage(port, "/readiness")
 }
 
 func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -160,6 +161,9 @@ func (c *textConversation) send(router, key string, next turn) error {
 // workerTap stands between a router and its workers, and notes which worker gets each turn. It demands the API key
 // below /v1, as the real engines do and reprise serve does not.
 type workerTap struct {
+	// isOpen is set once all workers have started. vllm-router is ready after the first, and fails requests on the others.
+	isOpen atomic.Bool
+
 	mutex        sync.Mutex
 	workerByTurn map[string]int
 	usedWorkers  map[int]bool
@@ -168,11 +172,12 @@ type workerTap struct {
 // listenBefore forwards a port, which it returns, to that of a worker.
 func (w *workerTap) listenBefore(rig *loopbackRig, worker int, workerPort string) string {
 	proxy := httputil.NewSingleHostReverseProxy(&neturl.URL{Scheme: "http", Host: "127.0.0.1:" + workerPort})
-	proxy.ErrorHandler = func(response http.ResponseWriter, _ *http.Request, _ error) {
-		response.WriteHeader(http.StatusServiceUnavailable) // the worker has not started yet
-	}
 
 	server := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+		if !w.isOpen.Load() {
+			response.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
 		if strings.HasPrefix(r.URL.Path, "/v1/") && r.Header.Get("Authorization") != "Bearer "+rig.key {
 			response.WriteHeader(http.StatusUnauthorized)
 			return
