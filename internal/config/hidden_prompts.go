@@ -2,7 +2,9 @@ package config
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
+	"strconv"
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
 	"github.com/reprise-sim/reprise/internal/base/text/advice"
@@ -38,6 +40,23 @@ func (b *Base) withShownPrompts(showsPrompts bool) *Base {
 	next.config.showsPrompts = showsPrompts
 	next.config.serverSync().settleOwnRouter()
 	return next
+}
+
+// ShownPromptSettings returns the settings that give the user's servers, as they are, the routers of
+// [Base.WithShownPrompts].
+func (b *Base) ShownPromptSettings() (settings []keys.Leaf) {
+	if !b.config.showsPrompts || b.config.serverSync().hiddenFromOwnRouter() == servercmd.HidesNone {
+		return nil
+	}
+
+	asTheyAre := b.withShownPrompts(false).config
+	for _, serverPool := range asTheyAre.serverSync().poolsBehindOwnRouter() {
+		if asTheyAre.serverSync().ownMode(serverPool) == byLoadMode {
+			key := poolKey(serverPool.Role, servercmd.RouterKey)
+			settings = append(settings, keys.Leaf{Path: key, Value: json.RawMessage(strconv.Quote(byCacheMode))})
+		}
+	}
+	return settings
 }
 
 // HidesPrompts reports whether the user's servers lack the flag without which vllm-router's cache_aware misses prompts.

@@ -125,6 +125,9 @@ func TestASearchSeesPromptsAndTodaysFleetDoesNot(t *testing.T) {
 	expect.Equal(t, "the search", routerModes(planOfOwnFleet(t, searched)), byCacheMode)
 	expectScaleOutFinding(t, "the search", planOfOwnFleet(t, searched).Findings, "")
 	expect.Equal(t, "today", routerModes(planOfOwnFleet(t, today)), byLoadMode)
+	expect.Equal(t, "today's own settings", len(today.ShownPromptSettings()), 0)
+	expect.Equal(t, "what the search has changed", fmt.Sprintf("%s", searched.ShownPromptSettings()),
+		`[{cluster.router.mode "cache_aware"}]`)
 	expect.Says(t, "today's file", string(today.YAML(".")), byLoadMode)
 	expect.Equal(t, "a fit", routerModes(planOfOwnFleet(t, today.AsMeasured())), byCacheMode)
 }

@@ -167,6 +167,9 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !scope.UserAxes().Sets(scope.Fixed, m.Key)
 	})
 	fleet.Features = describeFeatures(plan, fleet.Settings)
+	for _, shown := range outcome.Base.ShownPromptSettings() {
+		fleet.Settings = append(fleet.Settings, study.Member{Key: shown.Path, Value: shown.Value})
+	}
 	fleet.Drafts = draftsOf(&plan.Pools[len(plan.Pools)-1])
 	fleet.MeasuredLayout = otherMeasuredLayout(plan)
 	for _, p := range plan.Pools {
