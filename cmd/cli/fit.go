@@ -56,10 +56,11 @@ func newFit() *cobra.Command {
 		Long: `Correct Reprise's predictions with measurements of your servers. --out FILE saves the correction,
 and other commands apply it with --fitted FILE. Give one of these measurements:
 
-A running server: --target URL sends five short loads to an idle vLLM or SGLang, fits four, and reports
-the error on the fifth. Bursts of up to 1,024 small requests find vLLM's --max-num-seqs. --concurrency
-sets the heaviest load and limits the bursts. Give --gpu, and --tp or --server-command; a server without
-/metrics also needs --instances. The runs are kept in FILE.runs, so the same command resumes after Ctrl-C.
+A running server: --target URL sends short loads to an idle vLLM or SGLang for about two minutes, with up to
+192 requests at a time. It fits all but the last, and reports the error on that one. Bursts of up to 1,024
+small requests find vLLM's --max-num-seqs. --concurrency sets the heaviest load and limits all others.
+Give --gpu, and --tp or --server-command; a server without /metrics also needs --instances. The runs are
+kept in FILE.runs, so the same command resumes after Ctrl-C.
 REPRISE_API_KEY is sent as a bearer token and never written to a file.
 
 An engine's log: the log of vLLM or SGLang has the server's settings, so it needs only --gpu.
@@ -301,7 +302,8 @@ func storeReferences(card *regression.Card, logs [][]regression.Logged) error {
 	for _, log := range logs {
 		samples = append(samples, regression.SampleLog(log))
 	}
-	return new(predict.Loader).StoreReferences(card, regression.ChooseReferences(samples...))
+	_, err := new(predict.Loader).StoreReferences(card, regression.ChooseReferences(samples...))
+	return err
 }
 
 // readPassLogs returns the passes of each log, and the digest of all logs.

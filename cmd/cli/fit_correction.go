@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/config"
+	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/plan/explain/health"
 	"github.com/reprise-sim/reprise/internal/plan/fit"
 	"github.com/reprise-sim/reprise/internal/results/page"
@@ -125,12 +125,12 @@ func (f *fitFlags) usageNote(outcome *fit.Outcome) page.Table {
 // fit matches, and with what was fitted.
 func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fit.Outcome, tables ...page.Table) (err error) {
 	opening := human.Join(" ", outcome.Outage, outcome.Opening())
-	if f.json && outcome.Outage+outcome.Misfit() != "" {
+	if f.json && outcome.Outage+outcome.Misfit()+outcome.Worsening() != "" {
 		printRemark(cmd.ErrOrStderr(), opening)
 	}
 	if outcome.Refusal == nil {
 		err = f.saveCard(outcome.Card)
-		opening = human.Join(" ", opening, strings.Join(cardNotes(outcome.Card), " "))
+		opening = human.Join(" ", opening, strings.Join(cardNotes(outcome), " "))
 	}
 
 	// A rejected fit still prints its tables as text, but has no card to print as JSON.
@@ -231,14 +231,15 @@ func findingsTable(outcome *fit.Outcome) page.Table {
 }
 
 // cardNotes says in sentences what was fitted.
-func cardNotes(card *regression.Card) []string {
-	requests, factor := card.Requests, card.Weights[0]
+func cardNotes(outcome *fit.Outcome) []string {
+	card, speed := outcome.Card, outcome.Speed
+	requests := card.Requests
 	notes := []string{
 		fmt.Sprintf("The fit estimates that your forward passes take %s times as long as predicted.",
-			fit.FormatFactor(factor)),
+			fit.FormatFactor(speed.Factor)),
 	}
-	if t := terms.Of(card); t != terms.None {
-		notes[0] = fmt.Sprintf("The fit estimates that on your servers, %s.", t.Times(factor))
+	if speed.Terms != predict.NoTerms {
+		notes[0] = fmt.Sprintf("The fit estimates that on your servers, %s.", speed.Terms.Times(speed.Factor))
 	}
 
 	if !requests.KeptRequestTime() {

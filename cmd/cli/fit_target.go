@@ -56,7 +56,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	if warning := server.Unsimulated(); warning != "" {
 		printRemark(cmd.ErrOrStderr(), warning)
 	}
-	probe, err := livefit.New(base, server, f.outFile+runsSuffix, pace.Concurrency)
+	probe, err := livefit.New(ctx, base, server, f.outFile+runsSuffix, pace.Concurrency)
 	if err != nil {
 		return err
 	}
@@ -172,21 +172,25 @@ func (f *fitFlags) fitProbe(
 func curveTable(probe *livefit.Probe, outcome *fit.Outcome) page.Table {
 	table := page.Table{
 		Title: "Medians as measured, and as predicted before and after the fit:",
-		Head:  page.Cells("load", "clients", "TPOT", "before", "after", "TTFT", "before", "after"),
+		Head:  page.Cells("load", "requests", "TPOT", "before", "after", "TTFT", "before", "after"),
 	}
-	for i, p := range slices.Concat(outcome.Card.Requests.Points, outcome.HeldOut) {
-		row := []string{probe.Loads[i].Name, fmt.Sprint(probe.Loads[i].Clients)}
+	requests := outcome.Card.Requests
+	for i, p := range append(slices.Clip(requests.Points), *requests.Check) {
+		row := []string{probe.Loads[i].Name, probe.Loads[i].Pace()}
 		for _, ms := range []float64{
 			p.Measured.TPOTMs, p.Before.TPOTMs, p.Predicted.TPOTMs,
 			p.Measured.TTFTMs, p.Before.TTFTMs, p.Predicted.TTFTMs,
 		} {
-			row = append(row, human.Duration(ms))
+			row = append(row, human.Missing)
+			if ms > 0 {
+				row[len(row)-1] = human.Duration(ms)
+			}
 		}
 		table.Add(page.Cells(row...)...)
 	}
 
 	if outcome.Refusal == nil {
-		check := outcome.HeldOut[0]
+		check := requests.Check
 		table.Note = fmt.Sprintf(
 			"The load \"check\" was held out of the fit: its TPOT is predicted %s off, and its TTFT %s.",
 			human.Change(check.Predicted.TPOTMs/check.Measured.TPOTMs),

@@ -137,7 +137,7 @@ func (s unusualServer) measureInto(t *testing.T, dir string) {
 	expect.NoError(t, err)
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: gpu})
 	expect.NoError(t, err)
-	probe, err := livefit.New(base, server, dir, 0)
+	probe, err := livefit.New(ctx, base, server, dir, 0)
 	expect.NoError(t, err)
 
 	expect.NoError(t, probe.Measure(ctx, options))

@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding/json"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,7 +25,8 @@ func correctionWithReference(t *testing.T, b *Base, server regression.ServerCard
 	expect.NoError(t, b.StoreIn(card))
 
 	prompt := regression.ReferencePass{Prefill: [][2]int64{{200, 0}}, Tokens: 200}
-	expect.NoError(t, b.Loader().StoreReferences(card, []regression.ReferencePass{prompt}))
+	_, err := b.Loader().StoreReferences(card, []regression.ReferencePass{prompt})
+	expect.NoError(t, err)
 	return card
 }
 
@@ -89,7 +91,7 @@ func TestNewSizesOfCUDAGraphsRescaleACorrection(t *testing.T) {
 	cost, err := model.Cost(&pass)
 	expect.NoError(t, err)
 	expect.Equal(t, "is scaled down", pool.Fit().Factor < 0.95, true)
-	expect.Near(t, "the pass", cost.Ms(), earlier.References[0].Ms)
+	expect.Equal(t, "the pass keeps its time", math.Abs(cost.Ms()/earlier.References[0].Ms-1) < 1e-3, true)
 }
 
 func TestAReportedCacheOutlivesAChangeOfItsEstimate(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/metrics/rundir"
 	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/trace"
 )
 
@@ -81,8 +80,6 @@ func outdatedFitFindings(f *predict.Fit) (findings metrics.Findings) {
 	case f.Rescaled != nil && !f.Rescaled.Succeeded():
 		findings.Add(code, "%s. Its forward passes are still %.0f %% off their fitted times, so run reprise fit on %s again.",
 			describeRescaling(f), 100*f.Rescaled.MeanError, f.Card.Data)
-	case f.Rescaled != nil:
-		findings.AddAtMost(metrics.Note, code, "%s. The measured server thus keeps its fitted times.", describeRescaling(f))
 	case f.Unchecked != nil:
 		findings.AddAtMost(metrics.Note, code,
 			"%s applies as stored, but it is unknown whether the built-in times of its server have changed since the fit: %s",
@@ -91,6 +88,8 @@ func outdatedFitFindings(f *predict.Fit) (findings metrics.Findings) {
 		findings.AddAtMost(metrics.Note, code,
 			"%s is from Reprise 0.16.0 or earlier, which assumed other CUDA graphs, CPU offload caches or KV transfers for some servers. To be sure of its times, run reprise fit on %s again.",
 			f.File, f.Card.Data)
+	case f.Rescaled != nil:
+		findings.AddAtMost(metrics.Note, code, "%s. The measured server thus keeps its fitted times.", describeRescaling(f))
 	}
 	return findings
 }
@@ -98,19 +97,16 @@ func outdatedFitFindings(f *predict.Fit) (findings metrics.Findings) {
 func describeRescaling(f *predict.Fit) string {
 	change := fmt.Sprintf("its weights by %.3f", f.Rescaled.Scale)
 	if f.Card.Base == regression.BaseFactor {
-		change = fmt.Sprintf("its factor of %.3f by %.3f, to %.3f", f.Card.Weights[0], f.Rescaled.Scale, f.Factor)
+		change = fmt.Sprintf("its factor of %.3f by %.3f, to %.3f", f.Factor/f.Rescaled.Scale, f.Rescaled.Scale, f.Factor)
 	}
-	if promptScale := fmt.Sprintf("%.3f", f.Rescaled.PromptScale); promptScale != "1.000" {
-		change += ", and the time that prefill adds by a further " + promptScale
-	}
-	return fmt.Sprintf("Reprise or the file of the GPU has changed since %s was fitted, so this run multiplies %s",
+	return fmt.Sprintf("Reprise or the file of the GPU has changed since %s was fitted, so this run adapts each part of a forward pass, and in all multiplies %s",
 		f.File, change)
 }
 
 // fitWarnings returns the warnings of a fit under one opening sentence. Warnings with the same code are merged, because
 // summaries of many runs keep only one finding of each code.
 func fitWarnings(c *predict.Correction) (findings metrics.Findings) {
-	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Card.Weights[0])
+	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Factor)
 	for _, code := range fitWarningCodes {
 		var texts []string
 		var firstAdvice advice.Advice
@@ -233,4 +229,4 @@ func (p *Pool) correctionFactor() float64 {
 }
 
 // HasTerms reports whether the pool has a correction with terms besides its factor.
-func (p *Pool) HasTerms() bool { return p.Correction().Terms() != terms.None }
+func (p *Pool) HasTerms() bool { return p.Corrected() && p.Correction().Terms != predict.NoTerms }

@@ -70,7 +70,7 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 	const otherGPU, otherLayout = "vllm h200 llama-3.1-8b 1", "vllm h100 llama-3.1-8b 2"
 	one := rooflinePool(t, llamaOnH100)
 	slower := fittedOn(t, one, nil, 1.5)
-	withTerms := fittedOn(t, one, nil, 1.5, 1.2, 1, 1)
+	withTerms := fittedOn(t, one, nil, 1.25, 1.2, 1.2, 1.2) // the factor includes the terms
 	hastened := rooflinePool(t, llamaOnH100, func(p *Pool) { p.Latency.Speedup = 2 })
 
 	for _, c := range []struct {
@@ -108,7 +108,7 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 		expect.Says(t, c.described, textOf(c.pool.CorrectionFindings()), c.finding)
 
 		d := SingleBucketPlan(c.pool).Deployments()[0]
-		expect.Equal(t, c.described+": factor", d.Correction, c.factor)
+		expect.Near(t, c.described+": factor", d.Correction, c.factor)
 		expect.Equal(t, c.described+": assumed", d.CorrectionAssumed, c.assumed)
 	}
 
@@ -181,5 +181,25 @@ func TestACorrectionOfRandomTokensSaysWhatTextChanges(t *testing.T) {
 	for routing, want := range map[string]string{"": "of text (TPOT +5.0 % to +20.0 %", "random": "of random tokens", "recorded": ""} {
 		p := rooflinePool(t, moe, fitted, func(p *Pool) { p.Latency.Routing = routing })
 		expect.Says(t, routing, p.DescribeRouting(), want)
+	}
+}
+
+func TestTheRangeCoversTheWorstLoadOfAMeasuredServer(t *testing.T) {
+	for _, c := range []struct{ measuredMs, low, high float64 }{ // for a predicted TPOT of 10 ms
+		{measuredMs: 10.5, low: 0.85, high: 1.17},
+		{measuredMs: 13, low: 0.85, high: 1.3},
+		{measuredMs: 7, low: 0.7, high: 1.17},
+	} {
+		addCheck := func(card *regression.Card) {
+			check := &regression.PointCard{}
+			check.Measured.TPOTMs, check.Predicted.TPOTMs = c.measuredMs, 10
+			card.Requests = &regression.RequestCard{Check: check}
+		}
+		pool := rooflinePool(t, llamaOnH100, fittedOn(t, rooflinePool(t, llamaOnH100), addCheck, 1.2))
+
+		r, _ := RangeOf(SingleBucketPlan(pool), calibration.TPOT, 1000, false)
+
+		expect.Near(t, c, r.Low, c.low)
+		expect.Near(t, c, r.High, c.high)
 	}
 }

@@ -53,7 +53,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			list[i].MaxInstances = scaling.MostUnder(scaling.Policy, pool.Instances)
 		}
 		if pool.HasTerms() {
-			list[i].CorrectionTerms = pool.Correction().Terms()
+			list[i].CorrectionTerms = pool.Correction().Terms.List()
 		}
 	}
 

@@ -105,6 +105,6 @@ func TestOnlyAnEarlierFitAcrossBridgesKeepsTheirSpeed(t *testing.T) {
 		"a new fit":                     {measuredTP: 4, revision: regression.RooflineRevision, wantMs: pcieMs},
 	} {
 		corrected := correctionOf(t, pairs, withTP(c.measuredTP), c.revision)
-		expect.Near(t, name, stepMs(t, corrected, withTP(4), 64), c.wantMs)
+		expectWithin(t, name, stepMs(t, corrected, withTP(4), 64), c.wantMs, 0.02)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/latency"
 	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 )
 
 // loadCard reads a fitted model. Unless l is nil, the result is cached by path.
@@ -43,16 +43,33 @@ func (l *Loader) loadCard(path string) (*regression.Card, error) {
 	return loadOnce(&l.cards, path, read)
 }
 
-// maxWeight bounds the factor and the terms of a correction, and its inverse bounds them from below.
+// maxWeight bounds the factor and the scales of a correction, and its inverse bounds them from below.
 const maxWeight = 1000
+
+func hasValidWeights(card *regression.Card) bool {
+	weights := card.Weights
+	switch {
+	case slices.Equal(card.Parts[1:], roofline.ScaleNames[:]):
+		weights = weights[:1+roofline.GraphLaunchScale] // that scale may be 0
+	case len(weights) != 1 && !hasThreeTerms(card):
+		return false
+	}
+	return slices.Min(weights) >= 1.0/maxWeight && slices.Max(card.Weights) <= maxWeight
+}
+
+// AddScales stores scales, which multiply the factor, in a correction that has only that factor.
+func AddScales(card *regression.Card, scales roofline.Scales) {
+	card.Parts = append(card.Parts, roofline.ScaleNames[:]...)
+	card.Weights = append(card.Weights, scales[:]...)
+	card.Priors = append(card.Priors, roofline.Unscaled[:]...)
+}
 
 func validateCorrection(card *regression.Card) error {
 	const validMicroseconds = "from 0 to 2,147,483,647 microseconds"
 	switch {
-	case len(card.Weights) != 1 && len(card.Weights) != 1+len(terms.Names),
-		slices.Min(card.Weights) < 1.0/maxWeight, slices.Max(card.Weights) > maxWeight:
+	case !hasValidWeights(card):
 		return usererr.Invalid("the field weights", card.Weights,
-			"one factor, or a factor and three terms, each from 0.001 to 1,000")
+			"one factor, or a factor and the scales that reprise fit wrote, each from 0.001 to 1,000")
 	case card.Settings == nil || card.Deployment == nil || !Hardware(*card.Settings):
 		return usererr.New("the correction lacks the settings or the deployment that name its GPU and model").
 			Remedy("Write the file again with reprise fit.")
@@ -82,7 +99,7 @@ func (l *Loader) CorrectionOf(s latency.Settings) *regression.Card {
 	return card
 }
 
-// Correction is a fit to a user's measurements, as it applies to one deployment. Its factor, and the terms that a fit
+// Correction is a fit to a user's measurements, as it applies to one deployment. Its factor, and the scales that a fit
 // to several loads adds, carry over to other loads, layouts and number formats, but not to another model. A correction
 // does not improve the predictions for another GPU or engine (internal/accuracy/errors.md). It is applied there anyway, so that
 // no setup wins a comparison just because it was not measured.
@@ -98,15 +115,6 @@ type Correction struct {
 
 // Measured reports whether the deployment has the measured model, GPU, engine, layout and number formats.
 func (c *Correction) Measured() bool { return c != nil && c.Applies && !c.Carried && !c.Assumed }
-
-// Terms returns the multipliers for the lightest pass, for further decode work and for prefill. They apply in addition
-// to the correction's factor.
-func (c *Correction) Terms() [3]float64 {
-	if c == nil || !c.Applies {
-		return terms.None
-	}
-	return c.terms
-}
 
 // Correction returns how the correction that s names applies to a deployment. It is nil if s names none,
 // or if the deployment is invalid.
@@ -149,7 +157,7 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 		measured.Weights != deployment.Weights ||
 		measured.Cache != deployment.Cache ||
 		fitDeployment.Draft != d.Draft
-	if terms.PresentIn(f.Card) && isEager(fitSettings) != isEager(s) { // CUDA graphs change the shape of a curve
+	if len(f.Card.Weights) > 1 && isEager(fitSettings) != isEager(s) { // CUDA graphs change the shape of a curve
 		correction.Carried = true
 	}
 	return correction
@@ -227,32 +235,62 @@ func (l *Loader) newCorrected(s latency.Settings, d latency.Deployment) (latency
 		s.PromptTokenUs = cmp.Or(s.PromptTokenUs, new(correction.Card.Requests.PromptTokenUs))
 	}
 
-	setup, err := l.setupOfFit(correction.Fit, s, d)
+	builtIn, err := l.rooflineOfFit(currentRules, correction.Card, s, d)
 	if err != nil {
 		return nil, err
 	}
-	m, err := terms.NewModel(setup, correction.Factor, correction.Terms())
-	return correctedModel{m, correction}, err
+	return &correctedModel{builtIn.Scaled(correction.Scales), correction}, nil
 }
 
+// RooflineFor returns the model of s without its speed-ups, and the roofline in it with any correction. The model must be
+// roofline or fitted.
+func (l *Loader) RooflineFor(s latency.Settings, d latency.Deployment) (latency.Model, *roofline.Model, error) {
+	build := l.newRoofline
+	if s.Model == "fitted" {
+		build = l.newFitted
+	}
+
+	model, err := build(s, d)
+	if err != nil {
+		return nil, nil, err
+	}
+	if corrected, isCorrected := model.(*correctedModel); isCorrected {
+		return model, corrected.Model, nil
+	}
+	if uncorrected, isRoofline := model.(*roofline.Model); isRoofline {
+		return model, uncorrected, nil
+	}
+	return nil, nil, errNoOperators(s.Path)
+}
+
+func errNoOperators(path string) error {
+	return usererr.New("%s was fitted without a GPU and a model, so it has no operators to show", path).
+		Remedy("Give a correction, or fit the forward passes again with --gpu and --model.")
+}
+
+// correctedModel is a corrected roofline that names its correction.
 type correctedModel struct {
-	*terms.Model
+	*roofline.Model
 	correction *Correction
 }
 
-func (m correctedModel) Name() string {
-	if t := m.Terms.Times(m.Factor); m.Terms != terms.None {
+func (m *correctedModel) Name() string {
+	c := m.correction
+	if t := c.Terms.Times(c.Factor); c.Terms != NoTerms {
 		return fmt.Sprintf("%s, base × %.3g, decodes × %.3g, prompts × %.3g by %s",
-			m.Model.Name(), t[0], t[1], t[2], m.correction.File)
+			m.Model.Name(), t.Base, t.Decodes, t.Prompts, c.File)
 	}
-	return fmt.Sprintf("%s, × %.3g by %s", m.Model.Name(), m.Factor, m.correction.File)
+	return fmt.Sprintf("%s, × %.3g by %s", m.Model.Name(), c.Factor, c.File)
 }
 
-func (m correctedModel) Predicts() string {
-	if m.Terms != terms.None {
-		return fmt.Sprintf("%s; %s, as fitted to %s",
-			m.Model.Predicts(), m.Terms.Times(m.Factor), m.correction.Card.Data)
+func (m *correctedModel) Predicts() string {
+	c := m.correction
+	if c.Terms != NoTerms {
+		return fmt.Sprintf("%s; %s, as fitted to %s", m.Model.Predicts(), c.Terms.Times(c.Factor), c.Card.Data)
 	}
 	return fmt.Sprintf("%s; all forward passes take %.3g times as long, as fitted to %s",
-		m.Model.Predicts(), m.Factor, m.correction.Card.Data)
+		m.Model.Predicts(), c.Factor, c.Card.Data)
 }
+
+// PricerFor implements [latency.PricerMaker].
+func (m *correctedModel) PricerFor(latency.Model) latency.Pricer { return latency.NewPricer(m.Model) }

@@ -35,7 +35,7 @@ func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
 	carried := s
 	carried.Weights = "fp8"
 	describe := func(l *Loader, s latency.Settings) string {
-		m := unscaledModel(t, l, s).(correctedModel)
+		m := unscaledModel(t, l, s).(*correctedModel)
 		return m.Name() + "; " + m.Predicts()
 	}
 
@@ -44,7 +44,7 @@ func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
 	expect.Says(t, "carried", describe(&Loader{}, carried), withTerms)
 
 	s.ModelName = "llama-3.1-70b"
-	_, applies := unscaledModel(t, nil, s).(correctedModel)
+	_, applies := unscaledModel(t, nil, s).(*correctedModel)
 	expect.Same(t, "another model", applies, false)
 }
 
@@ -170,23 +170,26 @@ func TestAFitIsDescribedByItsWeightsAndItsErrors(t *testing.T) {
 	expect.Says(t, "several", describeFit(c), "in sample, ±3.0 % on load points held out")
 }
 
-func TestTheTermsApplyWhereverTheFactorDoes(t *testing.T) {
-	s := withCard(t, &regression.Card{
-		Base:    regression.BaseFactor,
-		Weights: []float64{2, 3, 5, 7},
-	})
+func TestTheScalesApplyWhereverTheFactorDoes(t *testing.T) {
+	s, _ := correctionWithScales(t, roofline.FlatScales(3, 5, 7))
+	expectFixedScale := func(what string, d latency.Deployment, want float64) {
+		_, model, err := new(Loader).RooflineFor(s, d)
+		expect.NoError(t, err)
+		fixed := model.ScaledParts([]latency.Pass{decodesOf(8, 100)})[0]
+		expect.Near(t, what, fixed.Ms/fixed.BuiltInMs, want)
+	}
+
 	drafting := oneGPU
 	drafting.Draft = latency.Draft{Method: "eagle", Tokens: 2}
-	c := new(Loader).Correction(s, drafting)
-	expect.Same(t, "with drafts", c.Terms(), "[3 5 7]")
-	expect.Equal(t, "measured with drafts", c.Measured(), false)
+	expectFixedScale("with drafts", drafting, 3)
+	expect.Equal(t, "measured with drafts", new(Loader).Correction(s, drafting).Measured(), false)
 
 	drafting.TensorParallel = 2
-	expect.Same(t, "another layout", new(Loader).Correction(s, drafting).Terms(), "[3 5 7]")
+	expectFixedScale("another layout", drafting, 3)
 
 	s.GPU = "h200-sxm"
-	expect.Same(t, "another GPU", new(Loader).Correction(s, oneGPU).Terms(), "[3 5 7]")
+	expectFixedScale("another GPU", oneGPU, 3)
 
-	s.ModelName = "llama-3.1-70b"
-	expect.Same(t, "another model", new(Loader).Correction(s, oneGPU).Terms(), "[1 1 1]")
+	s.ModelName = "qwen3-8b"
+	expectFixedScale("another model", oneGPU, 1)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/latency"
 	"github.com/reprise-sim/reprise/internal/models/regression"
 	"github.com/reprise-sim/reprise/internal/models/roofline"
-	"github.com/reprise-sim/reprise/internal/models/terms"
 )
 
 // fittedKeys are the keys accepted with a fit that is not a correction. Such a fit determines the times by itself, so
@@ -147,14 +146,11 @@ func (l *Loader) modelOfFit(f *Fit) (latency.Model, error) {
 			FrontEnd: card.Front,
 		}, nil
 	case fitsRooflineGroups(card):
-		setup, err := l.setupOfFit(f, f.settings, *card.Deployment)
+		fitted, err := l.rooflineOfFit(currentRules, card, f.settings, *card.Deployment)
 		if err != nil {
 			return nil, err
 		}
-		if f.Rescaled != nil {
-			return terms.NewModel(setup, f.Factor, f.terms)
-		}
-		return roofline.New(setup)
+		return fitted.Scaled(f.Scales), nil
 	}
 
 	return nil, usererr.New(
@@ -169,14 +165,22 @@ func fitsRooflineGroups(card *regression.Card) bool {
 	return card.Base == baseRoofline && hasWeights && card.Settings != nil && card.Deployment != nil
 }
 
-// setupOfFit returns the roofline that the Factor and the terms of a fit multiply.
-func (l *Loader) setupOfFit(f *Fit, s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
-	card := f.Card
-	setup, err := l.setupBy(f.rules, s, d)
-	if err != nil || card.Base == regression.BaseFactor {
-		return setup, err
+// rooflineOfFit returns the roofline that the scales of a fit multiply.
+func (l *Loader) rooflineOfFit(
+	rules setupRules, card *regression.Card, s latency.Settings, d latency.Deployment,
+) (*roofline.Model, error) {
+	setup, err := l.setupBy(rules, s, d)
+	if err != nil {
+		return nil, err
 	}
+	if card.Base != regression.BaseFactor {
+		applyGroupWeights(card, &setup)
+	}
+	return roofline.New(setup)
+}
 
+// applyGroupWeights gives a setup the factors and the front end of a fit of the roofline's groups.
+func applyGroupWeights(card *regression.Card, setup *roofline.Setup) {
 	setup.Factors = roofline.Extend(card.Weights)
 	setup.Error = describeFit(card)
 	setup.Ranged = false
@@ -193,7 +197,6 @@ func (l *Loader) setupOfFit(f *Fit, s latency.Settings, d latency.Deployment) (r
 	if card.Front != nil {
 		setup.FrontMs = card.Front.Ms
 	}
-	return setup, nil
 }
 
 // describeFit summarises the data source and error of a fitted model.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/base/text/usererr"
 	"github.com/reprise-sim/reprise/internal/models/latency"
 	"github.com/reprise-sim/reprise/internal/models/regression"
 )
@@ -35,7 +34,8 @@ var readDescription DescriptionReader
 // this package cannot resolve, because package config imports it.
 func RegisterDescriptionReader(read DescriptionReader) { readDescription = read }
 
-// measuredServers returns the servers of a fit. A fit of forward passes is always built for its stored deployment.
+// measuredServers returns the servers of a fit. A fit of forward passes is always built for its stored deployment, and
+// so is a correction in a program without package config.
 func (l *Loader) measuredServers(f *Fit) (MeasuredServers, error) {
 	if _, err := l.GPU(f.settings.GPU); err != nil {
 		return MeasuredServers{}, err
@@ -44,14 +44,31 @@ func (l *Loader) measuredServers(f *Fit) (MeasuredServers, error) {
 		return MeasuredServers{}, err
 	}
 
-	switch {
-	case f.Card.Base != regression.BaseFactor:
+	if f.Card.Base != regression.BaseFactor || readDescription == nil {
 		server := MeasuredServer{Settings: f.settings, Deployment: *f.Card.Deployment}
 		return MeasuredServers{ByPool: map[string]MeasuredServer{"": server}, Cache: f.Card.Server}, nil
-	case readDescription == nil:
-		return MeasuredServers{}, usererr.New("this program does not import package config, which reads its description")
 	}
 	return readDescription(l, f.Card, f.settings)
+}
+
+// MeasuredServerOf returns the first server of the fit that s names, with the settings that a run with that fit takes.
+func (l *Loader) MeasuredServerOf(s latency.Settings) (MeasuredServer, error) {
+	f, err := l.loadFit(s)
+	if err != nil {
+		return MeasuredServer{}, err
+	}
+	if !isRelativeToRoofline(f.Card) {
+		return MeasuredServer{}, errNoOperators(s.Path)
+	}
+
+	settings := f.settings
+	if f.Card.Base != regression.BaseFactor { // such a fit applies the others by itself: see fittedKeys
+		settings = latency.Settings{
+			GPU: settings.GPU, ModelName: settings.ModelName, Weights: settings.Weights, KVCache: settings.KVCache,
+			Pipeline: settings.Pipeline, ExpertGPUs: settings.ExpertGPUs, Speedup: 1, DecodeSpeedup: 1,
+		}
+	}
+	return MeasuredServer{Settings: settings, Deployment: *f.Card.Deployment}, nil
 }
 
 // describeEarlyCorrection returns a [regression.Card].Description for a correction of Reprise 0.7.0 or earlier, which has none.

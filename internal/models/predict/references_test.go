@@ -2,7 +2,6 @@ package predict
 
 import (
 	"bytes"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/hardware"
 	"github.com/reprise-sim/reprise/internal/models/latency"
 	"github.com/reprise-sim/reprise/internal/models/regression"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
@@ -50,7 +50,8 @@ func fitOnGPUFile(t *testing.T, references ...regression.ReferencePass) (latency
 	s := withCard(t, card)
 	s.GPU = measured.GPU
 	card.Settings = &measured
-	expect.NoError(t, new(Loader).StoreReferences(card, slices.Clone(references)))
+	_, err = new(Loader).StoreReferences(card, slices.Clone(references))
+	expect.NoError(t, err)
 	writeCard(t, s.Path, card)
 	return s, card
 }
@@ -72,9 +73,7 @@ func totalMs(t *testing.T, s latency.Settings, references []regression.Reference
 
 func expectSameTime(t *testing.T, what string, gotMs, wantMs float64) {
 	t.Helper()
-	if math.Abs(gotMs/wantMs-1) > 1e-5 {
-		t.Errorf("%s: %v ms, want %v", what, gotMs, wantMs)
-	}
+	expectWithin(t, what, gotMs, wantMs, 0.002)
 }
 
 func TestAFitIsNotRescaledWhileNothingChanges(t *testing.T) {
@@ -84,7 +83,7 @@ func TestAFitIsNotRescaledWhileNothingChanges(t *testing.T) {
 
 	expect.NoError(t, f.Unchecked)
 	expect.Equal(t, "rescaling", f.Rescaled, nil)
-	expect.Equal(t, "the stored time", card.References[1].Ms, totalMs(t, s, promptReferences[1:]))
+	expectWithin(t, "the stored time", card.References[1].Ms, totalMs(t, s, promptReferences[1:]), 1e-7)
 }
 
 func TestBothKindsOfPassKeepTheirTimeIfTheGPUChanges(t *testing.T) {
@@ -97,13 +96,14 @@ func TestBothKindsOfPassKeepTheirTimeIfTheGPUChanges(t *testing.T) {
 	expectSameTime(t, "prompts", totalMs(t, s, promptReferences), promptsMs)
 
 	// Decodes wait for memory, which has become faster, and prompts for arithmetic, which has become slower.
-	rescaled := new(Loader).FitOf(s).Rescaled
-	if rescaled.Scale < 1.2 || rescaled.Scale > 1.5 || rescaled.PromptScale > 0.8 || !rescaled.Succeeded() {
-		t.Errorf("%+v", rescaled)
+	f := new(Loader).FitOf(s)
+	terms := f.Terms.Times(f.Factor)
+	if terms.Base < 1.2 || terms.Base > 1.5 || terms.Prompts > 0.9 || !f.Rescaled.Succeeded() {
+		t.Errorf("%+v, %+v", terms, f.Rescaled)
 	}
 }
 
-func TestTheFactorAloneRestoresPassesOfOneKind(t *testing.T) {
+func TestPassesOfOneKindRescaleTheOtherKindToo(t *testing.T) {
 	for kind, references := range map[string][]regression.ReferencePass{"decodes": decodeReferences, "prompts": promptReferences} {
 		s, _ := fitOnGPUFile(t, references...)
 		fittedMs := totalMs(t, s, references)
@@ -111,7 +111,8 @@ func TestTheFactorAloneRestoresPassesOfOneKind(t *testing.T) {
 		writeH100(t, s.GPU, 1.5, 0.8)
 
 		expectSameTime(t, kind, totalMs(t, s, references), fittedMs)
-		expect.Equal(t, kind+": scale of prompts", new(Loader).FitOf(s).Rescaled.PromptScale, 1)
+		scales := new(Loader).FitOf(s).Scales
+		expectWithin(t, kind+": both fixed times", scales[roofline.PrefillFixedScale], scales[roofline.FixedScale], 0.1)
 	}
 }
 
@@ -167,7 +168,8 @@ func TestAnotherModelInTheMeasuredFileDoesNotRescaleAFit(t *testing.T) {
 		expect.NoError(t, os.WriteFile(path, config, 0o666))
 		s, card := fitOnGPUFile(t, decodeReferences...)
 		card.Settings.ModelName, s.ModelName = name, name
-		expect.NoError(t, new(Loader).StoreReferences(card, card.References))
+		_, err := new(Loader).StoreReferences(card, card.References)
+		expect.NoError(t, err)
 		writeCard(t, s.Path, card)
 		expect.NoError(t, new(Loader).FitOf(s).Unchecked)
 

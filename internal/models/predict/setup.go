@@ -55,6 +55,7 @@ type setupRules struct {
 	ignoresBridges         bool // see [roofline.Setup].IgnoresBridges
 	borrowsExpertTimes     bool // Ampere and Ada cards with GDDR memory time 4-bit experts by the tables of GPUs with HBM
 	wholeSequenceTime      bool // see [roofline.Setup].WholeSequenceTime
+	paddingReadsExperts    bool // see [roofline.Setup].PaddingSkipsExperts
 }
 
 var (
@@ -243,7 +244,7 @@ func (l *Loader) setupBy(rules setupRules, s latency.Settings, d latency.Deploym
 	if err != nil {
 		return setup, settingError("engine", engineName, err)
 	}
-	setup.PaddingSkipsExperts = paddingSkipsExperts(d, &setup)
+	setup.PaddingSkipsExperts = !rules.paddingReadsExperts && paddingSkipsExperts(d, &setup)
 	setup.PromptGraphTokens = promptGraphTokens(s, d, &setup)
 	if d.GraphTokens > 0 && setup.Engine.Piecewise {
 		setup.GraphTokens, setup.PromptGraphTokens = &d.GraphTokens, &d.PromptGraphTokens

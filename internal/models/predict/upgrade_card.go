@@ -1,125 +1,120 @@
 package predict
 
 import (
-	"path/filepath"
+	"maps"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/models/latency"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/support"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 )
 
-// Fit is a file of reprise fit as it applies to the built-in times of this version.
-type Fit struct {
-	Card *regression.Card // as stored
-	File string           // the card's file name, without the folder
+// This file alone knows what the fits of earlier versions meant. Their rules time only reference passes, and no run.
 
-	// Factor multiplies the time of every pass. Unless the fit was rescaled, it is the stored factor of a correction,
-	// and 1 for a fit of forward passes.
-	Factor float64
-	// Server is that of the card, with today's estimate of its KV cache. It may be nil.
-	Server *regression.ServerCard
-
-	// Rescaled is nil unless the built-in times of the card's reference passes have changed.
-	Rescaled *Rescaling
-	// Unchecked says why the card's reference passes cannot be timed, or is nil.
-	Unchecked error
-	// PredatesGraphSizes is set for a fit of Reprise 0.16.0 or earlier. Those versions assumed other CUDA graphs, host
-	// caches and KV transfers for some servers, and nothing restores their times.
-	PredatesGraphSizes bool
-
-	terms    terms.Terms
-	settings latency.Settings // those of the card, with the present paths of its GPU and model
-	rules    setupRules
-}
-
-// HasNewCacheEstimate reports whether the estimated KV cache of a fit with reference passes has changed.
-func (f *Fit) HasNewCacheEstimate() bool {
-	return len(f.Card.References) > 0 && f.Server != nil && *f.Server != *f.Card.Server
-}
-
-// FitOf returns the fit that s names, or nil. The caller must not modify it.
-func (l *Loader) FitOf(s latency.Settings) *Fit {
-	if s.Model != "fitted" || s.Path == "" {
-		return nil
-	}
-	f, _ := l.loadFit(s) // building the model reports a bad file
-	return f
-}
-
-// fitKey identifies a fit together with the places of the measured GPU and model, which a run may have to supply.
-type fitKey struct{ path, gpu, model string }
-
-// loadFit reads and upgrades the fit that s names. Unless l is nil, it does so only once.
-func (l *Loader) loadFit(s latency.Settings) (*Fit, error) {
-	card, err := l.loadCard(s.Path)
-	if err != nil {
-		return nil, err
-	}
-
-	measured := l.measuredSettings(card, s)
-	upgrade := func(key fitKey) (*Fit, error) { return l.upgradeCard(card, filepath.Base(key.path), measured), nil }
-	key := fitKey{s.Path, measured.GPU, measured.ModelName}
-	if l == nil {
-		return upgrade(key)
-	}
-	return loadOnce(&l.fits, key, upgrade)
-}
-
-// asStored returns the fit of a card whose weights are taken to be relative to today's built-in times.
-func asStored(card *regression.Card, file string, measured latency.Settings) *Fit {
-	f := &Fit{Card: card, File: file, Factor: 1, Server: card.Server, terms: terms.None, settings: measured}
-	if card.Base == regression.BaseFactor {
-		f.Factor, f.terms = card.Weights[0], terms.Of(card)
-	}
-	return f
-}
+// The revisions of the roofline with which a rule changed.
+const (
+	partialSequenceTimeSince = 1 // Reprise 0.10.0
+	gddrExpertTimesSince     = 2 // 0.17.0
+	expansionAndBridgesSince = 3 // 0.18.0
+)
 
 // upgradeCard relates a card to the built-in times of this version. measured holds the settings of its server.
-//
-// A card with reference passes is rescaled by them. The weights of any other card mean something only beside the pass
-// times of its revision, so it gets the rules of that revision. This list is closed, and no other function knows it.
 func (l *Loader) upgradeCard(card *regression.Card, file string, measured latency.Settings) *Fit {
-	const (
-		partialSequenceTimeSince = 1 // Reprise 0.10.0
-		gddrExpertTimesSince     = 2 // 0.17.0
-		expansionAndBridgesSince = 3 // 0.18.0
-	)
 	f := asStored(card, file, measured)
 	if !isRelativeToRoofline(card) {
 		return f
 	}
+
+	f.Unchecked = l.followReferences(f)
 	if len(card.References) > 0 {
-		f.Unchecked = l.followReferences(f)
 		return f
+	}
+
+	// Such a file does not say under which settings its server reported the KV cache. So its estimate stays, unless it
+	// left no room for expanded experts.
+	gpu, sharded, err := l.resolveHardwareBy(checkpointFormats, measured, *card.Deployment)
+	expands := err == nil && expandsExperts(sharded, *card.Deployment, &gpu)
+	if !expands || card.Revision >= expansionAndBridgesSince {
+		f.Server = card.Server
 	}
 
 	f.PredatesGraphSizes = card.Revision < gddrExpertTimesSince
-	f.rules.wholeSequenceTime = card.Revision < partialSequenceTimeSince
-	f.rules.borrowsExpertTimes = card.Revision < gddrExpertTimesSince
-	if card.Revision >= expansionAndBridgesSince {
-		return f
-	}
-
-	// Only the weights of a server with expanded experts or crossed bridges hold the time that these add. If the server
-	// cannot be rebuilt, the card gives the times that it always gave.
-	gpu, sharded, err := l.resolveHardwareBy(checkpointFormats, measured, *card.Deployment)
-	expands := err == nil && expandsExperts(sharded, *card.Deployment, &gpu)
-	if err != nil || expands || support.CrossesBridges(&gpu, support.WidestGroup(sharded)) {
-		f.rules.keepsCheckpointFormats = true
-		f.rules.ignoresBridges = true
-	}
-
-	// The stored estimate of the KV cache left no room for expanded experts.
-	if expands {
-		if servers, err := l.measuredServers(f); err == nil {
-			f.Server = servers.Cache
-		}
-	}
 	return f
 }
 
-// isRelativeToRoofline reports whether a card is a correction, or a complete fit of the roofline's groups.
-func isRelativeToRoofline(card *regression.Card) bool {
-	return card.Base == regression.BaseFactor || fitsRooflineGroups(card)
+// rulesOfRevision returns the rules of a fit without reference passes. This list is closed: a new rule for pass times
+// must be turned off here, whatever the revision.
+func rulesOfRevision(revision int) setupRules {
+	return setupRules{
+		wholeSequenceTime:      revision < partialSequenceTimeSince,
+		borrowsExpertTimes:     revision < gddrExpertTimesSince,
+		keepsCheckpointFormats: revision < expansionAndBridgesSince,
+		ignoresBridges:         revision < expansionAndBridgesSince,
+		paddingReadsExperts:    true,
+	}
+}
+
+// makeReferences returns reference passes for a fit of Reprise 0.18.0 or earlier, with the times that its version gave
+// them. Such a file does not say which passes its loads had, so these cover the usual ones.
+func (l *Loader) makeReferences(f *Fit, servers MeasuredServers) (references []regression.ReferencePass, err error) {
+	for _, pool := range slices.Sorted(maps.Keys(servers.ByPool)) {
+		for _, reference := range usualPasses() {
+			reference.Pool = pool
+			if pool == "" || (pool == "prefill") == reference.HasPrompts() {
+				references = append(references, reference)
+			}
+		}
+	}
+
+	timer, err := l.newReferenceTimer(rulesOfRevision(f.Card.Revision), f.Card, servers, references)
+	if err != nil {
+		return nil, err
+	}
+	timer.storeTimes(storedTiming(f.Card, f.Scales))
+	return references, nil
+}
+
+// usualPasses returns passes of all sizes. A benchmark's batch is mostly a power of two, or a little less and then padded.
+func usualPasses() (passes []regression.ReferencePass) {
+	const context, deepContext = 1000, 8000
+	for _, decodes := range []int64{1, 2, 4, 7, 8, 14, 16, 28, 32, 60, 64, 128, 256} {
+		passes = append(passes, regression.ReferencePass{Decodes: decodes, Context: decodes * context, Tokens: decodes})
+	}
+	passes = append(passes, regression.ReferencePass{Decodes: 16, Context: 16 * deepContext, Tokens: 16})
+
+	for _, chunk := range [][2]int64{{64, 0}, {256, 0}, {1024, 0}, {2048, 0}, {4096, 0}, {8192, 0}, {2048, deepContext}} {
+		passes = append(passes, regression.ReferencePass{Prefill: [][2]int64{chunk}, Tokens: chunk[0]})
+	}
+	return passes
+}
+
+// hasThreeTerms reports whether a correction has the terms of Reprise up to 0.20.0 in place of scales.
+func hasThreeTerms(card *regression.Card) bool {
+	return card.Base == regression.BaseFactor && len(card.Weights) == 4
+}
+
+func threeTermsOf(card *regression.Card) Terms {
+	return Terms{Base: card.Weights[1], Decodes: card.Weights[2], Prompts: card.Weights[3]}
+}
+
+// storedTiming returns the timing that the weights of a card mean. scales are those of [asStored].
+//
+// Three terms applied to the whole time t of a pass. With base as the time of the lightest pass, it took
+// Base × min(t, base) + Decodes × max(0, t − base), or with prompts the same with Prompts.
+func storedTiming(card *regression.Card, scales roofline.Scales) passTiming {
+	if !hasThreeTerms(card) {
+		return timingBy(scales)
+	}
+
+	terms := threeTermsOf(card).Times(card.Weights[0])
+	return func(p *timedPass) (ms, launchMs float64) {
+		ms, _ = p.timesMs(roofline.Unscaled)
+		baseMs, _ := p.lightest().timesMs(roofline.Unscaled)
+
+		term := terms.Decodes
+		if p.PrefillSeqs > 0 {
+			term = terms.Prompts
+		}
+		return float64(terms.Base*min(ms, baseMs)) + float64(term*max(0, ms-baseMs)), 0
+	}
 }

@@ -2,6 +2,6 @@
 //
 // A [Sample] holds the predicted parts of a pass and its measured time. [Solve] finds non-negative
 // weights that stay near a [Prior] and resist outliers, and [CrossValidate] reports their held-out
-// error. [ReadPassLog] reads passes, and a [Card] is a fitted model as a file. Without a pass log,
-// [Loop] fits a few parameters to request times. Results are bit-identical on every machine.
+// error. [ReadPassLog] reads passes, and a [Card] is a fitted model as a file.
+// Results are bit-identical on every machine.
 package regression

@@ -132,3 +132,7 @@ func dropNoisySlope(line *latency.Front, residuals []Sample) *latency.Front {
 func ttftError(measured, simulated []Request, q float64) float64 {
 	return math.Abs(quantileOf(simulated, ttft, q)/quantileOf(measured, ttft, q) - 1)
 }
+
+// minEffect is the smallest relative change that a fit takes seriously. Quantiles of a few hundred requests are no more
+// precise than this.
+const minEffect = 0.02

@@ -11,7 +11,7 @@ import (
 )
 
 // ReferencePass is a forward pass of a measured load, with the time that the fit gave it. With such passes, a fit can
-// be scaled to built-in times other than those that it was made for. All fields but Ms are those of passes.jsonl.
+// be scaled to built-in times other than those that it was made for. All fields but the times are those of passes.jsonl.
 type ReferencePass struct {
 	Pool    string     `json:"pool,omitempty"`    // prefill or decode, if the servers had such pools
 	Prefill [][2]int64 `json:"prefill,omitempty"` // of each chunk, its new tokens and the tokens before them
@@ -19,6 +19,9 @@ type ReferencePass struct {
 	Context int64      `json:"decode_ctx_sum"`
 	Tokens  int64      `json:"tokens"`
 	Ms      float64    `json:"ms"`
+	// LaunchMs is the host's whole time to launch the pass, which the GPU's work may hide. It is 0 if the pass has none,
+	// and in the files of Reprise up to 0.20.0.
+	LaunchMs float64 `json:"launch_ms,omitempty"`
 }
 
 // ReferenceTo returns a pass with the given prefill chunks as a reference pass, which has no time yet.
@@ -55,6 +58,8 @@ func (r *ReferencePass) validate() error {
 		return usererr.Invalid("pool", r.Pool, "prefill or decode")
 	case !(r.Ms > 0 && r.Ms <= maxMs):
 		return usererr.Invalid("ms", r.Ms, "above 0 and at most 1e9")
+	case !(r.LaunchMs >= 0 && r.LaunchMs <= maxMs):
+		return usererr.Invalid("launch_ms", r.LaunchMs, "from 0 to 1e9")
 	}
 	return nil
 }
@@ -145,10 +150,10 @@ func (r *reservoir) typicalPasses(n int) (typical []ReferencePass) {
 	return typical
 }
 
-// ChooseReferences returns up to eight passes without prompts and eight with prompts. Each half is spread evenly over
-// the loads that have such passes.
+// ChooseReferences returns up to eight passes without prompts and eight with prompts, or one for each load if there are
+// more loads. Each half is spread evenly over the loads that have such passes.
 func ChooseReferences(loads ...*PassSample) (references []ReferencePass) {
-	const numPerHalf = 8
+	const minPerHalf = 8
 	for _, hasPrompts := range []bool{false, true} {
 		var reservoirs []*reservoir
 		for _, load := range loads {
@@ -157,6 +162,7 @@ func ChooseReferences(loads ...*PassSample) (references []ReferencePass) {
 			}
 		}
 
+		numPerHalf := max(minPerHalf, len(reservoirs))
 		for i, r := range reservoirs {
 			first, end := i*numPerHalf/len(reservoirs), (i+1)*numPerHalf/len(reservoirs)
 			references = append(references, r.typicalPasses(end-first)...)

@@ -12,13 +12,14 @@ import (
 // those of single passes.
 
 // raiseToRankTimes raises each dst[i] to at least the time of one rank's i-th decode pass, counting from p.
-func (m *Model) raiseToRankTimes(p latency.Pass, fixedMs float64, dst []float64) {
+func (m *Model) raiseToRankTimes(st *stepState, p latency.Pass, fixedMs float64, dst []float64) {
 	var buffer [32]float64
+	attentionWeight := m.weighAttention(st, &p, 1)
 	for len(dst) > 0 {
 		attention := buffer[:min(len(dst), len(buffer))]
 		m.fillDecodeAttention(&p, attention)
 		for i, ms := range attention {
-			ms += fixedMs
+			ms = float64(attentionWeight*ms) + fixedMs
 			if m.drafter != nil {
 				later := p
 				later.Advance(int64(i))

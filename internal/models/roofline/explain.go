@@ -20,10 +20,10 @@ type Line struct {
 	Source  string             `json:"source"` // where the kernel's constants come from
 }
 
-// Explain itemises the time of a pass. The lines sum to Cost, up to rounding.
+// Explain itemises the time of a pass without any correction. The lines sum to that Cost, up to rounding.
 func (m *Model) Explain(p *latency.Pass) []Line {
 	st := m.uniformStep(p)
-	return m.explain(p, &st)
+	return m.BuiltIn().explain(p, &st)
 }
 
 // ExplainStep itemises the time of a step: the operators of its slowest rank, with the expert
@@ -31,7 +31,7 @@ func (m *Model) Explain(p *latency.Pass) []Line {
 func (m *Model) ExplainStep(ranks []latency.Pass) (slowest int, lines []Line) {
 	st := m.newStep(ranks)
 	slowest, _ = m.slowestRank(ranks, &st)
-	return slowest, m.explain(&ranks[slowest], &st)
+	return slowest, m.BuiltIn().explain(&ranks[slowest], &st)
 }
 
 func (m *Model) explain(p *latency.Pass, st *stepState) []Line {

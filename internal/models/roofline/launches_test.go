@@ -1,6 +1,7 @@
 package roofline
 
 import (
+	"cmp"
 	"math"
 	"testing"
 
@@ -47,16 +48,16 @@ func TestTheScalesSetTheTimeToLaunchAPass(t *testing.T) {
 	for _, c := range cases {
 		for _, s := range []Setup{llamaSetup(t, "vllm", 1), llamaSetup(t, "sglang", 2)} {
 			s.PromptGraphTokens = new(512)
-			s.LaunchScale, s.PiecesScale = c.launchScale, c.piecesScale
+			scales := Unscaled
+			scales[LaunchScale], scales[GraphLaunchScale] = cmp.Or(c.launchScale, 1), c.piecesScale
 			gpuMs := withoutLaunches(t, s, c.pass)
 			wantMs := math.Pow(math.Pow(gpuMs, 4)+math.Pow(c.launchMs, 4), 0.25)
 
-			m := mustNewModel(t, s)
-			parts := m.Parts(c.pass)
+			m := mustNewModel(t, s).Scaled(scales)
 			name := c.name + " under " + s.Engine.Name
 			expect.Near(t, name, mustPredictMs(t, m, c.pass), wantMs)
-			expect.Near(t, name+", by lines", sumLinesMs(m.Explain(c.pass)), wantMs)
-			expect.Near(t, name+", by parts", parts.Ms(), wantMs)
+			expect.Near(t, name+", its launches", m.LaunchMs(c.pass), c.launchMs)
+			expect.Near(t, name+", as a part", partsByName(m, c.pass)[LaunchesPart].Ms, c.launchMs)
 			expect.Equal(t, name+", largest graph", m.LargestPromptGraph(), 512)
 		}
 	}

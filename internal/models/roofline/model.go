@@ -1,7 +1,6 @@
 package roofline
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"sync"
@@ -22,11 +21,6 @@ type Setup struct {
 	Engine     Engine
 	Tables     *kernel.Tables
 	Factors    Factors
-	// LaunchScale, unless 0, multiplies the host's time to launch a pass without graphs.
-	LaunchScale float64
-	// PiecesScale is the host's time to launch a pass with prompts in piecewise graphs, as a fraction of the time
-	// without graphs and without LaunchScale.
-	PiecesScale float64
 	// PaddingSkipsExperts is set if the rows that pad a pass are routed to no expert.
 	PaddingSkipsExperts bool
 	// Measured, if set, gives the times of the operators that it covers. The others use the laws in Tables.
@@ -93,9 +87,10 @@ type Model struct {
 	promptGraphTokens int64 // tokens of the largest pass with prompts that runs in graphs
 	isVLLM, isSGLang  bool  // the family of the engine
 
-	launchScale, piecesScale float64
-	schedulerLaunches        bool // one thread schedules the passes and launches their kernels
-	paddingSkipsExperts      bool
+	scaling *scaling // nil without a correction
+
+	schedulerLaunches   bool // one thread schedules the passes and launches their kernels
+	paddingSkipsExperts bool
 
 	hostTime         hostTime
 	hostCost         hostCost
@@ -159,7 +154,6 @@ func newWithGraphs(s Setup, graphs verifyGraphs) (*Model, error) {
 
 	// With one GPU, vLLM's worker lives in the scheduler's process and thread (UniProcExecutor.collective_rpc).
 	m.schedulerLaunches = m.isVLLM && m.deployment.Layout.GPUs() == 1
-	m.launchScale, m.piecesScale = cmp.Or(s.LaunchScale, 1), s.PiecesScale
 
 	m.hostTime, m.launchLayers = newHostTime(&s), launchLayers(m.deployment.Model)
 	m.hostCost = m.hostTime.calibratedCost(&m.factors)
@@ -324,7 +318,7 @@ func (m *Model) Cost(p *latency.Pass) (latency.Duration, error) {
 func (m *Model) Decodes(first *latency.Pass, dst []float64) error {
 	st := m.uniformStep(first)
 	clear(dst)
-	m.raiseToRankTimes(*first, m.fixedMs(first, &st, m.stepExpertMs(&st)), dst)
+	m.raiseToRankTimes(&st, *first, m.fixedMs(first, &st, m.stepExpertMs(&st)), dst)
 	m.addStepOverheads(&st, dst)
 	return nil
 }

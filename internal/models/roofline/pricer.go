@@ -54,11 +54,11 @@ func (p *stepPricer) Step(ranks []latency.Pass, alone []latency.Duration) (laten
 		}
 
 		attention, draft := m.shapedAttentionMs(s, pass), m.drafter.shapedMs(s, pass)
-		if ms := b.fixedMs + attention + draft; ms > slowestMs {
+		if ms := b.fixedMs + m.weighAttention(&p.step, pass, attention) + draft; ms > slowestMs {
 			slowestMs = ms
 		}
 		if !pass.Idle() {
-			alone[b.rank] = m.stepDuration(&s.step, s.fixedMs+attention+draft)
+			alone[b.rank] = m.stepDuration(&s.step, s.fixedMs+m.weighAttention(&s.step, pass, attention)+draft)
 		}
 	}
 	return m.stepDuration(&p.step, slowestMs), nil

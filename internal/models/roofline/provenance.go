@@ -9,6 +9,8 @@ import (
 // a pass only if there are measured tables.
 func (m *Model) Shares(p *latency.Pass) (s latency.Shares) {
 	switch {
+	case m.scaling != nil:
+		return m.BuiltIn().Shares(p)
 	case m.measuredTables != nil:
 		for _, l := range m.Explain(p) {
 			s[l.From] += l.Ms

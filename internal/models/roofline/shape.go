@@ -127,5 +127,6 @@ func (m *Model) passAttentionMs(p *latency.Pass) float64 {
 }
 
 func (m *Model) shapedCost(s *passShape, p *latency.Pass) latency.Duration {
-	return m.stepDuration(&s.step, s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
+	attentionMs := m.weighAttention(&s.step, p, m.shapedAttentionMs(s, p))
+	return m.stepDuration(&s.step, s.fixedMs+attentionMs+m.drafter.shapedMs(s, p))
 }

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/models/latency"
-	"github.com/reprise-sim/reprise/internal/models/work"
 )
 
 // stepState holds the state shared by all ranks in one step.
@@ -14,6 +13,7 @@ type stepState struct {
 	usesFullGraph bool // all ranks run a CUDA graph; if one cannot, all run eagerly
 	isPadded      bool // the ranks compute [latency.Pass.Padded] tokens
 	maxRankTokens int64
+	maxWorkTokens int64   // the same without padding
 	numBatches    float64 // 2 under two-batch overlap, otherwise 1
 	// Tokens of all ranks that enter the expert layers. Padding counts as decode tokens.
 	prefillTokens, decodeTokens int64
@@ -89,6 +89,7 @@ func (m *Model) addRank(st *stepState, p *latency.Pass) {
 	st.prefillTokens += prefill
 	st.decodeTokens += tokens - prefill
 	st.maxRankTokens = max(st.maxRankTokens, tokens)
+	st.maxWorkTokens = max(st.maxWorkTokens, p.PrefillNew+p.DecodeNew)
 
 	if m.paddingSkipsExperts {
 		st.routedDecodeTokens += p.DecodeNew
@@ -174,12 +175,16 @@ func (m *Model) stepExpertMs(st *stepState) float64 {
 // hasNoOverheads reports whether neither an exchange nor launches add to the time of the step.
 func (st *stepState) hasNoOverheads() bool { return st.usesFullGraph && st.exchangeMs == 0 }
 
-// stepDuration adds the exchange and the launches to ms. It returns the result as prefill time if the step has prompts,
-// and otherwise as decode time.
+// stepDuration adds the exchange, the correction and the launches to ms. It returns the result as prefill time if the
+// step has prompts, and otherwise as decode time.
 func (m *Model) stepDuration(st *stepState, ms float64) latency.Duration {
 	if !st.hasNoOverheads() {
 		ms = m.withExchange(st, ms)
 	}
+	if m.scaling != nil {
+		ms = m.scaling.scaledMs(st, ms)
+	}
+
 	if st.hasPrompts {
 		return m.promptDuration(st, ms)
 	}
@@ -189,16 +194,13 @@ func (m *Model) stepDuration(st *stepState, ms float64) latency.Duration {
 	return latency.Duration{DecodeMs: ms}
 }
 
-// addStepOverheads adds the exchange and the launches to the times of consecutive decode steps.
+// addStepOverheads does the same for the times of consecutive decode steps.
 func (m *Model) addStepOverheads(st *stepState, stepMs []float64) {
-	if st.hasNoOverheads() {
+	if st.hasNoOverheads() && m.scaling == nil {
 		return
 	}
 	for i, ms := range stepMs {
-		stepMs[i] = m.withExchange(st, ms)
-		if !st.usesFullGraph {
-			stepMs[i] = m.withLaunches(st, stepMs[i])
-		}
+		stepMs[i] = m.stepDuration(st, ms).Ms()
 	}
 }
 
@@ -213,8 +215,9 @@ func (m *Model) Step(ranks []latency.Pass) (latency.Duration, error) {
 func (m *Model) slowestRank(ranks []latency.Pass, st *stepState) (rank int, ms float64) {
 	expertMs := m.stepExpertMs(st)
 	for i := range ranks {
-		s := work.Of(&ranks[i], 1)
-		if rankMs := m.fixedMs(&ranks[i], st, expertMs) + m.attentionMs(&s) + m.drafter.draftMs(&ranks[i]); rankMs > ms {
+		p := &ranks[i]
+		attentionMs := m.weighAttention(st, p, m.passAttentionMs(p))
+		if rankMs := m.fixedMs(p, st, expertMs) + attentionMs + m.drafter.draftMs(p); rankMs > ms {
 			rank, ms = i, rankMs
 		}
 	}
@@ -242,7 +245,7 @@ func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
 			}
 			idlePadding = p.Padded
 		}
-		m.raiseToRankTimes(*p, m.fixedMs(p, &st, expertMs), dst)
+		m.raiseToRankTimes(&st, *p, m.fixedMs(p, &st, expertMs), dst)
 	}
 
 	m.addStepOverheads(&st, dst)

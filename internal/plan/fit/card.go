@@ -5,12 +5,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/simulate"
 )
@@ -48,12 +50,15 @@ func (f *measuredFleet) cardWith(params parameters) *regression.Card {
 		{Name: "passes", Value: params.factor, Prior: 1, Told: true},
 		request,
 	}
+	if params.scales != roofline.Unscaled {
+		predict.AddScales(card, params.scales)
+	}
 	return card
 }
 
 // completeCard stores the outcome's findings, the servers' configuration and some passes of the loads in the outcome's
 // card.
-func (f *measuredFleet) completeCard(o *Outcome, loads ...*regression.PassSample) error {
+func (f *measuredFleet) completeCard(o *Outcome, references []regression.ReferencePass) (err error) {
 	for _, finding := range o.Findings {
 		o.Card.Findings = append(o.Card.Findings, regression.Finding{
 			Code:   finding.Code,
@@ -62,10 +67,39 @@ func (f *measuredFleet) completeCard(o *Outcome, loads ...*regression.PassSample
 		})
 	}
 
-	if err := f.baseConfig.StoreIn(o.Card); err != nil {
-		return err
+	o.Speed, err = f.storeServers(o.Card, references)
+	return err
+}
+
+// storeServers stores the servers' configuration and their reference passes in a card, and returns the card's speed.
+func (f *measuredFleet) storeServers(card *regression.Card, references []regression.ReferencePass) (predict.Speed, error) {
+	if err := f.baseConfig.StoreIn(card); err != nil {
+		return predict.Speed{}, err
 	}
-	return f.baseConfig.Loader().StoreReferences(o.Card, regression.ChooseReferences(loads...))
+	return f.baseConfig.Loader().StoreReferences(card, references)
+}
+
+// settle chooses the reference passes of a finished search. It divides the fitted times anew between the factor and the
+// scales, so that the factor is the one that those passes define.
+func (f *fitter) settle(ctx context.Context) ([]regression.ReferencePass, error) {
+	samples, err := f.samplePasses(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	references := regression.ChooseReferences(samples...)
+	if f.params.scales == roofline.Unscaled {
+		return references, nil
+	}
+
+	speed, err := f.storeServers(f.cardWith(f.params), references)
+	if err != nil {
+		return nil, err
+	}
+
+	params := f.params.withFactor(speed.Factor)
+	params.scales = f.params.scales.Times(f.params.factor / speed.Factor)
+	return references, f.moveTo(ctx, params)
 }
 
 // buildCard returns the card of the finished fit, with each load's times and the errors that remain.
@@ -74,15 +108,6 @@ func (f *fitter) buildCard(uncorrected []simulatedLoad) *regression.Card {
 	requestCard := card.Requests
 	requestCard.Runs = f.numRuns
 
-	for i := range f.knobNames {
-		requestCard.Knobs[i].Effect = 100 * f.solution.Effects[i]
-		requestCard.HeldOut = f.solution.HeldOut
-	}
-	if f.params.terms != terms.None {
-		f.params.terms.AddTo(card)
-		requestCard.HeldOut = regression.Errors{} // the solver's held-out error is for the fit without terms
-	}
-
 	var names, digests []string
 	var relativeErrors []float64
 	for i, l := range f.loads {
@@ -90,7 +115,7 @@ func (f *fitter) buildCard(uncorrected []simulatedLoad) *regression.Card {
 		names = append(names, l.Name)
 		digests = append(digests, l.Digest)
 		relativeErrors = append(relativeErrors, 1/f.measuredOverSimulated(i, primaryMetric(l))-1)
-		if primaryMetric(l).name == tpot.name {
+		if primaryMetric(l).name == tpot.name && l.Medians.TTFTMs > 0 {
 			relativeErrors = append(relativeErrors, 1/f.measuredOverSimulated(i, ttft)-1)
 		}
 	}
@@ -98,6 +123,9 @@ func (f *fitter) buildCard(uncorrected []simulatedLoad) *regression.Card {
 
 	// One file can hold several loads. If all come from the same file, the card keeps that file's digest.
 	card.Data, card.Digest = strings.Join(names, ", "), digests[0]
+	if f.hasPlannedLoads {
+		card.Data = filepath.Dir(names[0])
+	}
 	if len(slices.Compact(digests)) > 1 {
 		card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(strings.Join(digests, "\n"))))
 	}

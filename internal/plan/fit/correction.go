@@ -8,8 +8,9 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/models/latency"
+	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 )
@@ -19,7 +20,6 @@ type Outcome struct {
 	Card     *regression.Card
 	Findings metrics.Findings // also stored in Card
 	Loads    []*measurement.Load
-	HeldOut  []regression.PointCard // the loads that only check the fit
 	// Throughputs has an entry for each of Loads. It is nil unless the requests of some load queued, so that its
 	// throughput shows what the servers can do.
 	Throughputs []Throughput
@@ -31,6 +31,10 @@ type Outcome struct {
 	Outage string
 	// Refusal says why the correction must not be used, or is nil.
 	Refusal error
+	// Speed sums up the correction. Its factor is the card's.
+	Speed predict.Speed
+
+	uncorrected []Comparisons // like Comparisons
 }
 
 // Solve fits the correction. Any error other than ctx's means that the configuration is wrong.
@@ -44,50 +48,51 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 		return nil, err
 	}
 
-	outcome := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
-	f.inRange = f.isInRange(uncorrected)
-	outcome.Findings, outcome.Refusal = f.validateFit(ctx)
-	f.suggestAlternatives(ctx, outcome)
-	outcome.Findings.Join(c.Findings...)
-
-	outcome.Card = f.buildCard(uncorrected)
-	outcome.Throughputs = f.throughputs(uncorrected)
-	outcome.Comparisons = f.comparisons(f.simulatedLoads)
-	if outcome.Refusal != nil {
-		outcome.Comparisons = f.comparisons(uncorrected)
-	}
-	if err := f.predictAsText(ctx, outcome.Card); err != nil {
-		return nil, err
-	}
-
-	samples, err := f.samplePasses(ctx)
+	references, err := f.settle(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	outcome := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
+	outcome.Card = f.buildCard(uncorrected)
+	if err := f.predictAsText(ctx, outcome.Card); err != nil {
+		return nil, err
+	}
+	if c.heldOut != nil {
+		if err := f.predictHeldOut(ctx, c.heldOut, outcome.Card); err != nil {
+			return nil, err
+		}
+	}
+
+	f.inRange = f.isInRange(uncorrected)
+	outcome.Findings, outcome.Refusal = f.validateFit(ctx, outcome.Card)
+	f.suggestAlternatives(ctx, outcome)
+	outcome.Findings.Join(c.Findings...)
+
+	outcome.Throughputs = f.throughputs(uncorrected)
+	outcome.uncorrected = f.comparisons(uncorrected)
+	outcome.Comparisons = f.comparisons(f.simulatedLoads)
+	if outcome.Refusal != nil {
+		outcome.Comparisons = outcome.uncorrected
+	}
+
 	if err := f.saveAcceptance(); err != nil {
 		return nil, err
 	}
-	if err := f.completeCard(outcome, samples...); err != nil {
-		return nil, err
-	}
-
-	if c.heldOut != nil {
-		outcome.HeldOut, err = f.predictHeldOut(ctx, c.heldOut, outcome.Card)
-	}
-	return outcome, cmp.Or(err, ctx.Err())
+	return outcome, cmp.Or(f.completeCard(outcome, references), ctx.Err())
 }
 
 // parameters are the values that a correction fits.
 type parameters struct {
-	factor    float64 // on the time of all forward passes
-	requestMs float64 // replaces the configured time per request, including tokenizing; NaN keeps the configured time
-	tokenUs   float64 // if not 0, tokenizing takes this long per prompt token, in addition to requestMs
-	terms     terms.Terms
+	factor    float64         // on the time of all forward passes
+	requestMs float64         // replaces the configured time per request, including tokenizing; NaN keeps the configured time
+	tokenUs   float64         // if not 0, tokenizing takes this long per prompt token, in addition to requestMs
+	scales    roofline.Scales // multiply factor
 }
 
 // onlyFactor returns parameters that keep the configured time outside the engine.
 func onlyFactor(factor float64) parameters {
-	return parameters{factor: factor, requestMs: math.NaN(), terms: terms.None}
+	return parameters{factor: factor, requestMs: math.NaN(), scales: roofline.Unscaled}
 }
 
 func (p parameters) withFactor(factor float64) parameters {
@@ -106,13 +111,10 @@ const (
 	maxSearchFactor = 16 // the factor stays between 1/16 and 16
 	searchRounds    = 10
 	searchTolerance = 0.01 // the relative error at which a search stops
-	// ttftWeight makes errors of TTFT count half, because TTFT depends on more things that the configuration may
-	// lack, such as cached prefixes. Equal weights raise the error of TPOT at other loads by two thirds.
-	ttftWeight = 0.5
 	// maxTTFTError is the largest relative error of the median TTFT that the two parameters are trusted to explain. A
 	// TTFT that is further off has some other cause, so it is left out of the fit, and gets a finding.
 	maxTTFTError = 0.3
-	// requestUnitMs is the unit in which the solver and the card count the time per request.
+	// requestUnitMs is the unit in which the card counts the time per request.
 	requestUnitMs = 10
 	// usualScatterMs is how much TTFTs differ from their simulation just by waiting for a running pass.
 	usualScatterMs = 50
@@ -132,10 +134,8 @@ type fitter struct {
 	usesTTFT       []bool // for each load, whether its TTFT counts in the fit
 	ambiguousLoads []int  // indexes of the summaries that do not determine the time per request
 
-	solution  *regression.Found
-	knobNames []string // of the values in solution
-	numRuns   int      // calls of [fitter.simulate]
-	inRange   bool     // see [fitter.isInRange]
+	numRuns int  // calls of [fitter.simulate]
+	inRange bool // see [fitter.isInRange]
 }
 
 // isSummary reports whether a load has only a benchmark's medians or means, and no times of single requests.
@@ -155,7 +155,7 @@ func (f *fitter) moveTo(ctx context.Context, params parameters) (err error) {
 }
 
 // solve estimates each parameter from the metric that depends most on it, and then refines both together.
-// The terms come last, and leave the factor as it is.
+// The scales come last.
 func (f *fitter) solve(ctx context.Context, uncorrected []simulatedLoad) error {
 	f.params, f.simulatedLoads = onlyFactor(1), uncorrected
 	f.usesTTFT = make([]bool, len(f.loads))
@@ -172,6 +172,12 @@ func (f *fitter) solve(ctx context.Context, uncorrected []simulatedLoad) error {
 		return nil
 	}
 
+	// One factor cannot match planned loads, so their time per request is fitted together with the scales.
+	hasScales := f.canFitScales(uncorrected)
+	if hasScales && f.hasPlannedLoads {
+		return f.fitScales(ctx, f.leastResidualMs())
+	}
+
 	if err := f.estimateTokenTime(ctx); err != nil {
 		return err
 	}
@@ -180,10 +186,10 @@ func (f *fitter) solve(ctx context.Context, uncorrected []simulatedLoad) error {
 		return err
 	}
 
-	if err := f.refine(ctx, maxRequestMs); err != nil {
+	if err := f.refine(ctx, maxRequestMs); err != nil || !hasScales {
 		return err
 	}
-	return f.fitTerms(ctx, uncorrected)
+	return f.fitScales(ctx, f.params.requestMs)
 }
 
 // metric is one of the three latencies of a request.
@@ -410,86 +416,6 @@ func quantileOf(load *measurement.Load, q float64) measurement.Times {
 		return load.Medians
 	}
 	return measurement.Quantiles(load.Times, q)
-}
-
-// comparedStatistics returns the statistics that the fit compares for the i-th load, from its measured or simulated times.
-// The solver knows only TTFT and TPOT, so the primary metric takes the place of TPOT.
-func (f *fitter) comparedStatistics(i int, times []measurement.Times) regression.Medians {
-	if load := f.loads[i]; isSummary(load) {
-		times = []measurement.Times{load.Summarize(times)}
-	}
-
-	primary := primaryMetric(f.loads[i])
-	requests := make([]regression.Request, len(times))
-	for j, t := range times {
-		requests[j] = regression.Request{
-			TTFTMs: math.NaN(),
-			TPOTMs: primary.valueMs(t),
-			E2EMs:  math.NaN(),
-		}
-		if f.usesTTFT[i] && primary.name != ttft.name {
-			requests[j].TTFTMs = t.TTFTMs
-		}
-	}
-	return regression.MediansOf(requests)
-}
-
-// refine fits both parameters together. The factor changes by at most a ratio of 1.5, up or down, and the time per
-// request does not exceed maxRequestMs. If maxRequestMs is 0, only the factor is fitted.
-func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
-	const maxChange = 1.5
-	estimate := f.params
-
-	// The solver sees the parameters as a list: the factor, and then any time per request.
-	loop := regression.Loop{TTFTWeight: ttftWeight, Knobs: []regression.Knob{
-		{Name: "passes", Prior: estimate.factor, Low: estimate.factor / maxChange, High: estimate.factor * maxChange},
-	}}
-	if maxRequestMs > 0 {
-		loop.Knobs = append(loop.Knobs, regression.Knob{
-			Name:  "request",
-			Prior: estimate.requestMs / requestUnitMs,
-			High:  maxRequestMs / requestUnitMs,
-		})
-	}
-	parametersAt := func(values []float64) parameters {
-		if len(values) == 1 {
-			return onlyFactor(values[0])
-		}
-		return onlyFactor(values[0]).withFront(values[1]*requestUnitMs, estimate.tokenUs)
-	}
-
-	for i, load := range f.loads {
-		times := load.Times
-		if isSummary(load) {
-			times = []measurement.Times{load.Medians}
-		}
-		loop.Measured = append(loop.Measured, f.comparedStatistics(i, times))
-	}
-
-	loop.Simulate = func(values []float64) (medians []regression.Medians, err error) {
-		params := parametersAt(values)
-		sameRequestTime := cmp.Compare(params.requestMs, f.params.requestMs) == 0 // unlike ==, true for two NaNs
-		if params.factor != f.params.factor || !sameRequestTime {
-			err = f.moveTo(ctx, params)
-		}
-		for i := range f.simulatedLoads {
-			medians = append(medians, f.comparedStatistics(i, f.simulatedLoads[i].times))
-		}
-		return medians, err
-	}
-
-	solution, err := loop.Solve()
-	if err != nil {
-		return err
-	}
-	f.solution = solution
-	for _, knob := range loop.Knobs {
-		f.knobNames = append(f.knobNames, knob.Name)
-	}
-
-	// The solver's last trial need not be its best, so move to the solution.
-	_, err = loop.Simulate(solution.Values)
-	return err
 }
 
 // frontMsOf returns the part of a prompt's time in front of the engine that a fitted time per request replaces. An

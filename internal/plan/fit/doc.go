@@ -2,7 +2,7 @@
 //
 // A [Correction] is the usual fit. It has two parameters: a factor on the time of all passes, and a time that each
 // request spends outside the engine, which includes the user's network and gateway. With two or more different loads,
-// it also has the three terms of package terms, which let the correction vary with the load. [FitFrontEnd] adds the
+// it also has the [roofline.Scales] of the parts of a pass, which let the correction vary with the load. [FitFrontEnd] adds the
 // time in front of the engine to a model that was fitted to a pass log. The result of a fit is a file, called a card.
 // Package predict applies the card, and decides to which other deployments it carries over. A [Check] fits nothing: it
 // says whether the same measurements lie in the range expected of real servers. An engine's own statistics give only
@@ -11,16 +11,19 @@
 // # Stages of a correction
 //
 //	user config ─┐
-//	             ├─▶ prepare ─▶ factor ─▶ request time ─▶ refine ─▶ terms ─▶ check ─▶ card, or a refusal
+//	             ├─▶ prepare ─▶ factor ─▶ request time ─▶ refine ─▶ scales ─▶ check ─▶ card, or a refusal
 //	measurements ┘                 └───────────┴────────────┴────────┴── each step simulates all loads again
 //
 //	prepare       resolves the servers, and refuses what cannot be fitted (prepare.go, measured_fleet.go)
 //	factor        is moved until the median of the primary metric, usually TPOT, matches (correction.go)
 //	image time    is fitted to the TTFT of loads with images, alternating with the factor (images.go)
 //	request time  is estimated from the part of the TTFT that the passes leave unexplained
-//	refine        fits factor and request time to the medians and, with 100 or more requests, the mean of each fifth
-//	terms         are fitted with the time per request, to the loads that have a TPOT (terms.go)
+//	refine        fits factor and request time to the medians and the mean of each fifth (refine.go)
+//	scales        are fitted with the time per request, to the loads that have a TPOT (scales.go)
 //	check         turns signs of a wrong configuration into findings or a refusal (guards.go, residuals.go)
+//
+// Package leastsquares solves both refine and scales. The planned loads of a running server go from the factor straight to
+// the scales, and only they tell all scales apart.
 //
 // Each file, and each summary in a file, is a [measurement.Load] of its own, and all get the same correction.
 // Cache hits and accepted drafts save work that the factor must not mistake for speed, so they are simulated

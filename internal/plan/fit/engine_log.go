@@ -244,5 +244,5 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 
 	// The digest covers the log's numbers, so it does not depend on the format in which the lines were stored.
 	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, logged)))
-	return outcome, l.servers.completeCard(outcome, l.Speed.samplePasses())
+	return outcome, l.servers.completeCard(outcome, regression.ChooseReferences(l.Speed.samplePasses()))
 }

@@ -196,7 +196,7 @@ func (s *ScrapedServers) Fit(ctx context.Context) (*Outcome, error) {
 	if err := cmp.Or(ctx.Err(), s.servers.storeAcceptance(s.Used.AcceptanceLength)); err != nil {
 		return nil, err
 	}
-	return outcome, s.servers.completeCard(outcome, &sampler.sample)
+	return outcome, s.servers.completeCard(outcome, regression.ChooseReferences(&sampler.sample))
 }
 
 // modelFactor returns the factor on the latency model that explains the time per token. It differs from s.Factor if LoRA

@@ -16,11 +16,11 @@ import (
 )
 
 // Correction is a fit of one factor on all passes, and of one time per request, to what a user has measured. It fits
-// the terms only if there are at least two loads, because one load cannot tell the terms apart.
+// the scales only if there are at least two loads, because one load cannot tell them apart.
 type Correction struct {
 	servers *measuredFleet
 	loads   []*measurement.Load
-	heldOut []*measurement.Load // loads that are not fitted, and only check the fit
+	heldOut *measurement.Load // only checks the fit; may be nil
 	// Findings are about the inputs. [Correction.Solve] stores them with the findings of the fit.
 	Findings metrics.Findings
 }

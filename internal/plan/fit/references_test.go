@@ -179,7 +179,13 @@ func TestReferencePassesAreThoseThatARunWithTheCorrectionLogs(t *testing.T) {
 		expect.Equal(t, name+": passes", len(outcome.Card.References), 16)
 		for i, r := range outcome.Card.References {
 			pass, _ := r.Pass()
-			if loggedMs := msByPass[pass]; math.Abs(loggedMs/r.Ms-1) > 1e-4 || r.HasPrompts() != (i >= 8) {
+
+			// A reference pass runs alone. In a run, the pass before it may hide the GPU's wait for its launches.
+			loggedMs, tolerance := msByPass[pass], 1e-4
+			if r.LaunchMs > 0 {
+				tolerance = 0.03
+			}
+			if math.Abs(loggedMs/r.Ms-1) > tolerance || r.HasPrompts() != (i >= 8) {
 				t.Errorf("%s: %+v was logged with %v ms", name, r, loggedMs)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/config"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -125,10 +125,12 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{factor: 1, refusal: "with the best curve",
 			change: func(f *fitter, _ *measurement.Load) {
 				f.simulatedLoads[0].medians.TPOTMs = 12
-				f.params.terms[0] = 1.1
+				f.params.scales = roofline.FlatScales(1.1, 1, 1)
 			}},
 		{factor: 1.1, finding: "in prefill or decode alone",
-			change: func(f *fitter, _ *measurement.Load) { f.params.terms[terms.Decodes] = 2 }},
+			change: func(f *fitter, _ *measurement.Load) { f.params.scales = roofline.FlatScales(1, 2, 1) }},
+		{factor: 1.1, // a slow host is no sign of another GPU
+			change: func(f *fitter, _ *measurement.Load) { f.params.scales[roofline.LaunchScale] = 4 }},
 
 		{factor: 1, change: func(_ *fitter, l *measurement.Load) { l.Duplicates = 10 }},
 		{factor: 1, finding: "11 of the 100 requests",
@@ -152,7 +154,7 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 			c.change(f, f.loads[0])
 		}
 
-		findings, refusal := f.validateFit(t.Context())
+		findings, refusal := f.validateFit(t.Context(), &regression.Card{})
 
 		expect.Says(t, i, textOf(findings), c.finding)
 		expect.Says(t, i, refusal, c.refusal)
@@ -179,7 +181,7 @@ func TestServersThatSeemTooFastMayHaveHiddenCacheHits(t *testing.T) {
 		f.params.factor = c.factor
 		f.loads[0].Shares = c.shares
 
-		findings, refusal := f.validateFit(t.Context())
+		findings, refusal := f.validateFit(t.Context(), &regression.Card{})
 
 		text := fmt.Sprint(textOf(findings), refusal)
 		expect.Says(t, c, text, checkConfigAdvice)
@@ -201,7 +203,7 @@ func TestARefusalCarriesItsFactorUnlessThatIsOnlyABound(t *testing.T) {
 		f.params.factor = c.factor
 		f.simulatedLoads[0].medians.TPOTMs = c.simulatedTPOTMs
 
-		_, err := f.validateFit(t.Context())
+		_, err := f.validateFit(t.Context(), &regression.Card{})
 		refusal, hasFactor := errors.AsType[*FactorError](err)
 		if err == nil || hasFactor != c.hasFactor || (hasFactor && refusal.Factor != c.factor) {
 			t.Errorf("%+v: got %#v", c, err)
@@ -226,17 +228,17 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		{at: onlyFactor(0.89).withFront(1, 0), ttftMs: 100, want: false},
 		{at: onlyFactor(0.89).withFront(0.9, 1), ttftMs: 100, want: false},
 		{
-			at:     parameters{factor: 1, terms: terms.Terms{2, 1, 0.7}},
+			at:     parameters{factor: 1, scales: roofline.FlatScales(2, 1, 0.7)},
 			ttftMs: 100,
 			want:   true,
 		},
 		{
-			at:     parameters{factor: 1, terms: terms.Terms{2, 1, 0.72}},
+			at:     parameters{factor: 1, scales: roofline.FlatScales(2, 1, 0.72)},
 			ttftMs: 100,
 			want:   false,
 		},
 		{
-			at:     parameters{factor: 1, terms: terms.Terms{0.7, 1, 0.6}},
+			at:     parameters{factor: 1, scales: roofline.FlatScales(0.7, 1, 0.6)},
 			ttftMs: 100,
 			want:   false,
 		},
@@ -524,8 +526,6 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	f.loads[0].Cached = 0.25
 	f.loads[0].LeftOut = map[string]int{"a": 1, "b": 2}
 	f.simulatedLoads[0] = simulatedLoad{medians: timesWith(110, 11), cachedFraction: math.NaN()}
-	f.knobNames = []string{"passes"}
-	f.solution = &regression.Found{Effects: []float64{0.5}}
 
 	r := f.buildCard(f.simulatedLoads).Requests
 
@@ -534,7 +534,6 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	expect.Equal(t, "its knob", r.Knobs[1].Value, 0.7)
 	expect.Equal(t, "its prior", r.Knobs[1].Prior, 0.7)
 	expect.Equal(t, "the described time is fitted", r.Knobs[1].Told, false)
-	expect.Equal(t, "effect of the passes in percent", r.Knobs[0].Effect, 50)
 
 	point := r.Points[0]
 	expect.Equal(t, "measured hits in percent", point.CachedMeasured, 25)
@@ -726,6 +725,6 @@ func TestALoadWithinTheRangeOfRealServersIsNotDoubted(t *testing.T) {
 
 	f.params.factor = 1.5
 	f.inRange = true
-	found, _ := f.validateFit(t.Context())
+	found, _ := f.validateFit(t.Context(), &regression.Card{})
 	expect.Equal(t, "doubted", found.Has("description_in_doubt"), false)
 }

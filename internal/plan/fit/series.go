@@ -52,9 +52,11 @@ func (f *fitter) comparisons(simulatedLoads []simulatedLoad) (list []Comparisons
 	return list
 }
 
-// Opening returns the sentences with which the text of a fit begins. With three or more loads, they say how well each
-// figure matches over all of them. Otherwise they are the [Outcome.Misfit].
-func (o *Outcome) Opening() string {
+// Opening returns the sentences with which the text of a fit begins.
+func (o *Outcome) Opening() string { return human.Join(" ", o.describeMatch(), o.Worsening()) }
+
+// describeMatch says how well each figure matches over three or more loads. For fewer, it is the [Outcome.Misfit].
+func (o *Outcome) describeMatch() string {
 	series := measurement.SeriesOf(o.Loads)
 	if series == nil || o.Refusal != nil {
 		return o.Misfit()
@@ -88,7 +90,7 @@ func (o *Outcome) Opening() string {
 		sentences = append(sentences, fmt.Sprintf("%s does not match %s, so do not rely on simulated %s.",
 			subject, strings.Join(misses, ", nor "), usererr.And(missedNames)))
 	}
-	return human.Join(" ", append(sentences, o.misfitOf(o.HeldOut))...)
+	return human.Join(" ", append(sentences, o.misfitOf(o.heldOut()))...)
 }
 
 // errorBound returns the largest error of a figure, rounded up to a whole percent.

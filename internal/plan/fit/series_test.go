@@ -3,12 +3,13 @@ package fit
 import (
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/models/regression"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestAFitOfSeveralLoadsOpensWithEachFigure(t *testing.T) {
-	outcome := &Outcome{Comparisons: []Comparisons{
+	outcome := &Outcome{Card: &regression.Card{Requests: &regression.RequestCard{}}, Comparisons: []Comparisons{
 		{TPOTName: {10, 10.25}, TTFTName: {100, 110}, ThroughputName: {100, 100}},
 		{TPOTName: {20, 18.9}, TTFTName: {100, 130}},
 		{TPOTName: {40, 40}, TTFTName: {100, 50}, ThroughputName: {1000, 1015}},

@@ -20,8 +20,9 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/models/latency"
+	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 )
 
 // simulatedServer is a deployment for `reprise serve`. rate is a load, in requests per second, that takes several
@@ -54,16 +55,15 @@ var trafficQuestions = []trafficQuestion{
 // recommendation holds two answers of `reprise recommend`: the GPUs for a rate, and the highest rate on two instances.
 type recommendation struct{ gpus, maxRate float64 }
 
-// checkPlanted gives simulated servers random latency terms, and fits to each server. It then runs `reprise recommend`
-// with the true terms, with the fitted terms and with none, and returns true if the fitted answers meet the goals. All
+// checkPlanted gives simulated servers random scales, and fits to each server. It then runs `reprise recommend`
+// with the true scales, with the fitted ones and with none, and returns true if the fitted answers meet the goals. All
 // fits come first, so that the searches do not disturb their real-time measurements.
 func checkPlanted(dir string) (met bool) {
 	random := rand.New(rand.NewPCG(*seed, 0))
-	truths, dirs := make([]terms.Terms, len(servers)), make([]string, len(servers))
+	truths, dirs := make([]roofline.Scales, len(servers)), make([]string, len(servers))
+	drawScale := func() float64 { return 0.75 * math.Pow(2.2, random.Float64()) } // from 0.75 to 1.65
 	for i := range truths {
-		for term := range truths[i] {
-			truths[i][term] = 0.75 * math.Pow(2.2, random.Float64()) // from 0.75 to 1.65
-		}
+		truths[i] = roofline.FlatScales(drawScale(), drawScale(), drawScale())
 	}
 
 	inParallel(len(servers), func(i int) {
@@ -73,7 +73,7 @@ func checkPlanted(dir string) (met bool) {
 		}
 	})
 
-	// The three answers to a question are, in order, those with the true terms, the fitted terms and no terms.
+	// The three answers to a question are, in order, those with the true scales, the fitted ones and none.
 	answers := make([][3]recommendation, len(servers)**questionsPerServer)
 	inParallel(len(answers), func(i int) {
 		s, t := i / *questionsPerServer, trafficQuestions[i%len(trafficQuestions)]
@@ -108,7 +108,7 @@ func (s simulatedServer) flags() []string {
 var serverURL = regexp.MustCompile(`http://127\.0\.0\.1:\d+`)
 
 // serveAndFit writes truth.json, serves with it, and fits fit.json to that server.
-func (s simulatedServer) serveAndFit(dir string, truth terms.Terms) {
+func (s simulatedServer) serveAndFit(dir string, truth roofline.Scales) {
 	settings := latency.Defaults()
 	settings.Model = "roofline"
 	settings.GPU, settings.ModelName = s.gpu, s.model
@@ -117,7 +117,7 @@ func (s simulatedServer) serveAndFit(dir string, truth terms.Terms) {
 		Parts: []string{"passes"}, Weights: []float64{1}, Priors: []float64{1},
 		Settings: &settings, Deployment: &latency.Deployment{Backend: "vllm", TensorParallel: s.tp, DataParallel: 1},
 	}
-	truth.AddTo(card)
+	predict.AddScales(card, truth)
 	exitOnError(os.WriteFile(filepath.Join(dir, "truth.json"), must(json.Marshal(card)), 0o666))
 
 	serve := exec.Command(*program,
@@ -142,8 +142,8 @@ func (s simulatedServer) serveAndFit(dir string, truth terms.Terms) {
 
 	card = must(regression.ReadCard("fit.json", out))
 	load, _ := os.ReadFile("/proc/loadavg") // only Linux has it
-	fmt.Printf("%s: planted %.3f, fitted %.3f; check off by %.1f %% on average; %.0f s at a load of %.5s\n",
-		s.model, truth, terms.Of(card).Times(card.Weights[0]),
+	fmt.Printf("%s: planted %.2f, fitted %.2f; check off by %.1f %% on average; %.0f s at a load of %.5s\n",
+		s.model, truth, roofline.Scales(card.Weights[1:]).Times(card.Weights[0]),
 		card.Requests.HeldOut.MAPE, time.Since(began).Seconds(), load)
 }
 

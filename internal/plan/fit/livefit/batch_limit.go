@@ -52,7 +52,7 @@ func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 		Input:  8,
 		Output: min(128, maxRequestTokens(p.plan, p.Server.Context)/2),
 	}
-	fittingRequests := int(maxCacheFraction*float64(cacheTokens(p.plan))) / (l.Input + l.Output)
+	fittingRequests := usableCacheTokens(p.plan) / (l.Input + l.Output)
 	size := min(maxBurst, cmp.Or(p.peakClients, maxBurst), fittingRequests*numDecodeRanks(p.plan))
 
 	// A burst shows the limit only if the gauges follow each step, and cover all ranks of a single pool.

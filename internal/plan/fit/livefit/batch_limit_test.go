@@ -74,7 +74,7 @@ func TestTheBatchLimitIsMeasuredOrBounded(t *testing.T) {
 			for _, p := range probes {
 				expect.Says(t, name, p.BatchLimit(), c.says)
 				got := p.plan.Pools[0].Engine.MaxNumSeqs
-				if got != c.fitted || p.Loads[1].Clients > got {
+				if got != c.fitted || heavyOf(p.Loads).Clients > got {
 					t.Errorf("%s: a limit of %d for %v, want %d", name, got, p.Loads, c.fitted)
 				}
 			}

@@ -38,7 +38,7 @@ func TestLaterRunsGetTheMeasuredCache(t *testing.T) {
 
 		server, err := QueryServer(t.Context(), "http://server", "", &s.options.Live)
 		expect.NoError(t, err)
-		p, err := New(baseOf(t, described...), server, s.dir, 4)
+		p, err := New(t.Context(), baseOf(t, described...), server, s.dir, 4)
 		expect.NoError(t, err)
 
 		expect.NoError(t, p.Measure(t.Context(), s.options))

@@ -1,4 +1,5 @@
-// Package livefit measures a running server with a few short loads, and prepares the fit of a correction to them.
+// Package livefit measures a running server with short loads that each show one thing (plan.go),
+// and prepares the fit of a correction to them.
 //
 //	QueryServer ─▶ New ─▶ Measure ─▶ Prepare ─▶ Solve
 //

@@ -2,6 +2,7 @@ package livefit
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -26,8 +27,14 @@ type runIndex struct {
 	// Uncounted is set if nothing has shown how many instances answered.
 	Uncounted bool        `json:"instances_uncounted,omitempty"`
 	Batch     burstResult `json:"batch,omitzero"`
-	Runs      []savedRun  `json:"runs"`
+	// RefusedClients is the number of clients from which loads are left out, because requests failed. It may be 0.
+	RefusedClients int        `json:"refused_clients,omitempty"`
+	Planned        int        `json:"planned_loads,omitempty"` // see [runIndex.numPlanned]
+	Runs           []savedRun `json:"runs"`
 }
+
+// numPlanned returns how many runs the finished measurement has. Up to Reprise 0.20.0 it always had five.
+func (r *runIndex) numPlanned() int { return cmp.Or(r.Planned, 5) }
 
 type savedRun struct {
 	Load

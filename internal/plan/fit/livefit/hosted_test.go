@@ -27,7 +27,7 @@ func TestAHostedAPIIsMeasuredTrulyOrRefusedForItsCause(t *testing.T) {
 				site := newSite(t, &gateway.Hosted{Habits: habits})
 				server, err := QueryServer(t.Context(), habits.Target("http://server"), gateway.Model, &site.options.Live)
 				expect.NoError(t, err)
-				probe, err := New(baseOf(t, append(smallServer, "cluster.num_instances=1")...), server, site.dir, 0)
+				probe, err := New(t.Context(), baseOf(t, append(smallServer, "cluster.num_instances=1")...), server, site.dir, 0)
 				expect.NoError(t, err)
 
 				err = probe.Measure(t.Context(), site.options)

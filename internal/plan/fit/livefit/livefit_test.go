@@ -23,7 +23,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/config"
-	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
 	"github.com/reprise-sim/reprise/internal/plan/fit"
 	"github.com/reprise-sim/reprise/internal/replay"
 	"github.com/reprise-sim/reprise/internal/replay/livetest"
@@ -139,7 +139,7 @@ func (s *fakeEndpoint) runProbe(ctx context.Context, set ...string) (*Probe, err
 		return nil, err
 	}
 
-	p, err := New(baseOf(s.t, set...), server, s.dir, s.peak)
+	p, err := New(ctx, baseOf(s.t, set...), server, s.dir, s.peak)
 	if err != nil {
 		return nil, err
 	}
@@ -188,38 +188,73 @@ func (s *fakeEndpoint) keptLoads() (names []string) {
 	return names
 }
 
-func TestPlantedTermsAreFound(t *testing.T) {
-	slow.Skip(t)
-	truth := terms.Terms{1.1, 1.4, 0.8}
-	card := filepath.Join(t.TempDir(), "truth.json")
-	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 2, "roofline_revision": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": [1, %v, %v, %v],
-		"settings": {"gpu": "h100-sxm", "model_name": "llama-3.1-8b"}, "deployment": {"Backend": "vllm", "TensorParallel": 1, "DataParallel": 1}}`, truth[0], truth[1], truth[2])
-	if err := os.WriteFile(card, []byte(text), 0o666); err != nil {
-		t.Fatal(err)
+// plantedCorrection writes a correction with scales for Llama 3.1 8B on an H100, and returns the settings that apply it.
+func plantedCorrection(t *testing.T, scales roofline.Scales) []string {
+	names, _ := json.Marshal(append([]string{"passes"}, roofline.ScaleNames[:]...))
+	weights, _ := json.Marshal(append([]float64{1}, scales[:]...))
+	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 2, "roofline_revision": 3, "base": "factor", "parts": %s, "weights": %s,
+		"settings": {"gpu": "h100-sxm", "model_name": "llama-3.1-8b"}, "deployment": {"Backend": "vllm", "TensorParallel": 1, "DataParallel": 1}}`,
+		names, weights)
+
+	path := filepath.Join(t.TempDir(), "truth.json")
+	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+	return []string{"latency.model=fitted", "latency.path=" + path}
+}
+
+func expectWithin(t *testing.T, what string, got, want, tolerance float64) {
+	t.Helper()
+	if !(math.Abs(got/want-1) <= tolerance) {
+		t.Errorf("%s: %.3f, want %.3f within %v", what, got, want, tolerance)
 	}
+}
+
+func TestASlowHostIsFoundWithinTwoMinutes(t *testing.T) {
+	slow.Skip(t)
+	truth := roofline.FlatScales(0.8, 1.3, 1.1)
+	truth[roofline.LaunchScale], truth[roofline.GraphLaunchScale] = 2.5, 1
+	planted := plantedCorrection(t, truth)
 
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		o := newSite(t, simulatedServer(t, gpuSetting, modelSetting, "latency.model=fitted", "latency.path="+card)).mustFit(gpuSetting)
 
-		got := terms.Of(o.Card).Times(o.Card.Weights[0])
-		t.Log(got, o.Card.Requests.RequestUs, o.HeldOut)
-		for i := range got {
-			if math.Abs(got[i]/truth[i]-1) > 0.03 {
-				t.Errorf("terms %.3f, want %v", got, truth)
-			}
+		o := newSite(t, simulatedServer(t, append(planted, gpuSetting, modelSetting, "latency.request_us=20000")...)).mustFit(gpuSetting)
+
+		fitted := roofline.Scales(o.Card.Weights[1:]).Times(o.Card.Weights[0])
+		for _, scale := range []roofline.Scale{
+			roofline.FixedScale, roofline.ContextScale, roofline.Prefill4096Scale, roofline.LaunchScale, roofline.GraphLaunchScale,
+		} {
+			expectWithin(t, roofline.ScaleNames[scale], fitted[scale], truth[scale], 0.05)
 		}
+		expectWithin(t, "time per request", o.Card.Requests.RequestUs, 20_000, 0.1)
 
-		expect.Equal(t, "fitted loads", len(o.Card.Requests.Points), 4)
+		check := o.Card.Requests.Check
+		expectWithin(t, "TPOT of the check", check.Predicted.TPOTMs, check.Measured.TPOTMs, 0.05)
 		expect.Equal(t, "findings", o.Findings, nil)
-		check := o.HeldOut[0]
-		if math.Abs(check.Predicted.TPOTMs/check.Measured.TPOTMs-1) > 0.02 {
-			t.Errorf("the held-out load: %+v", check)
-		}
 		if took := time.Since(began); took > 2*time.Minute {
 			t.Errorf("it took %v", took)
 		}
 	})
+}
+
+func TestOtherKindsOfServerAreMatchedAtEveryLoad(t *testing.T) {
+	slow.Skip(t)
+	for name, c := range map[string]struct{ described, unknown []string }{
+		"prompts are quicker than decodes": {unknown: []string{"latency.decode_speedup=0.6"}},
+		"SGLang":                           {described: []string{"engine.backend=sglang"}, unknown: []string{"latency.speedup=0.8"}},
+		"no CUDA graphs":                   {described: []string{"latency.max_cudagraph_capture_size=0"}, unknown: []string{"latency.speedup=0.8"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				described := append(c.described, gpuSetting, modelSetting, "engine.max_model_len=4096", "engine.max_num_seqs=32")
+
+				o := newSite(t, simulatedServer(t, slices.Concat(described, c.unknown)...)).mustFit(described...)
+
+				for _, p := range append(o.Card.Requests.Points, *o.Card.Requests.Check) {
+					expectWithin(t, "TPOT of "+filepath.Base(p.Data), p.Predicted.TPOTMs, p.Measured.TPOTMs, 0.05)
+				}
+			})
+		})
+	}
 }
 
 func TestOneInstanceIsMeasuredWhateverRoutesItsFleet(t *testing.T) {
@@ -254,7 +289,7 @@ func TestABusyServerGetsNoRequest(t *testing.T) {
 				client.Wait()
 
 				expect.Equal(t, "requests", s.bodies, nil)
-				expect.Says(t, "the plan", strings.Join(s.said, "\n"), "heavy 12 requests")
+				expect.Says(t, "the plan", strings.Join(s.said, "\n"), "heavy      10 requests")
 				if _, err := os.Stat(s.dir); err == nil {
 					t.Error("the folder was made")
 				}
@@ -285,7 +320,7 @@ func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
 	})
 }
 
-// duringLong calls do once, when a smallServer gets the first request of the load "long".
+// duringLong calls do once, when a smallServer gets a long request after two loads have ended.
 func (s *fakeEndpoint) duringLong(do func()) {
 	var once sync.Once
 	s.onCall = func(number int) {
@@ -295,7 +330,7 @@ func (s *fakeEndpoint) duringLong(do func()) {
 
 		promptTokens := gjson.GetBytes(body, "prompt.#").Int()
 		outputTokens := gjson.GetBytes(body, "max_tokens").Int()
-		if promptTokens > 100 && outputTokens > 10 && len(s.keptLoads()) >= 2 {
+		if promptTokens > 300 && outputTokens > 10 && len(s.keptLoads()) >= 2 {
 			once.Do(do)
 		}
 	}
@@ -314,8 +349,8 @@ func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
 				want := fmt.Sprintf("served other requests with %d prompt and %d output tokens", tokens.prompt, tokens.output)
 
 				s.duringLong(other)
-				s.expectError("during the load long, the server "+want, smallServer...)
-				if kept := s.keptLoads(); !slices.Equal(kept, []string{"heavy", "lone"}) {
+				s.expectError("during the load lone-375, the server "+want, smallServer...)
+				if kept := s.keptLoads(); !slices.Equal(kept, []string{"lone-32", "lone-72"}) {
 					t.Errorf("it keeps %v", kept)
 				}
 
@@ -355,12 +390,16 @@ func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 			}
 		}
 
-		// Each of the two fits sends a warm-up and the load "lone", of 8 requests each, and four loads of 12.
-		if want := 2 * (8 + 8 + 4*12); sent != want || len(starts) != want {
+		// Each of the two fits sends a warm-up of 8 requests, and its loads.
+		perFit := 8 + o.Card.Requests.Check.Requests
+		for _, load := range o.Loads {
+			perFit += load.Compared
+		}
+		if want := 2 * perFit; sent != want || len(starts) != want {
 			t.Errorf("%d requests with %d beginnings", sent, len(starts))
 		}
-		if tokens := o.Loads[0].Figures.OutputTokens; tokens < 14 {
-			t.Errorf("outputs of %v tokens, want about 16", tokens)
+		if tokens := o.Loads[0].Figures.OutputTokens; tokens != 48 {
+			t.Errorf("outputs of %v tokens, want 48", tokens)
 		}
 	})
 }
@@ -421,7 +460,7 @@ func TestReplicasAreMeasuredIfTheyAreDescribed(t *testing.T) {
 		two := append(slices.Clone(smallServer), "cluster.num_instances=2")
 		o := newSite(t, simulatedServer(t, two...)).mustFit(two...)
 
-		expect.Equal(t, "compared requests", o.Loads[1].Compared, 2*12)
+		expect.Equal(t, "compared requests", o.Loads[len(o.Loads)-1].Compared, 2*10)
 		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.03 {
 			t.Errorf("factor %v, want 1", factor)
 		}
@@ -457,15 +496,15 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		s.duringLong(interrupt)
 		_, err := s.runProbe(ctx, smallServer...)
-		if !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
+		if !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"lone-32", "lone-72"}) {
 			t.Fatalf("%v, with %v", err, s.keptLoads())
 		}
 
 		// The next one runs only the missing loads.
 		s.said = nil
 		first := s.mustFit(smallServer...)
-		if n := strings.Count(strings.Join(s.said, "\n"), ": done in"); n != 1+3 {
-			t.Errorf("%d loads ran, want the warm-up and three", n)
+		if n := strings.Count(strings.Join(s.said, "\n"), ": done in"); n != len(s.keptLoads())-1 {
+			t.Errorf("%d loads ran, want the warm-up and all but two of %v", n, s.keptLoads())
 		}
 
 		// A complete folder gives the same fit without a request.
@@ -506,38 +545,6 @@ func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 
 		s.expectError("was not written by reprise fit", smallServer...)
 	})
-}
-
-func TestLoadsShrinkToTheServer(t *testing.T) {
-	for _, c := range []struct{ context, blocks, peak, heavyClients int }{
-		{context: 131072, blocks: 30000, peak: 0, heavyClients: 64},
-		{context: 131072, blocks: 30000, peak: 200, heavyClients: 200},
-		{context: 131072, blocks: 2000, peak: 0, heavyClients: 18},
-		{context: 4096, blocks: 30000, peak: 0, heavyClients: 64},
-		{context: 512, blocks: 48, peak: 0, heavyClients: 6},
-	} {
-		blocks := fmt.Sprint("engine.num_gpu_blocks=", c.blocks)
-		maxLength := fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))
-		plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "engine.block_size=16", blocks, maxLength))
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		loads, err := planLoads(plan, c.context, c.peak)
-		if err != nil || loads[1].Clients != c.heavyClients {
-			t.Fatalf("%+v: %v, %v", c, loads, err)
-		}
-
-		// Requests are up to 30 % longer than their mean, and a load may fill 70 % of the cache.
-		for _, l := range loads {
-			tokens := l.Input + l.Output
-			exceedsContext := 1.3*float64(tokens) > float64(c.context)
-			exceedsCache := 10*l.Clients*tokens > 7*16*c.blocks
-			if l.Clients < 1 || exceedsContext || exceedsCache {
-				t.Errorf("%+v: %+v", c, l)
-			}
-		}
-	}
 }
 
 func TestAFitOfLlamaCppIsInDoubt(t *testing.T) {

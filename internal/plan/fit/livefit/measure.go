@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -43,18 +42,18 @@ type Probe struct {
 	findings              metrics.Findings
 	blockOverrideFindings metrics.Findings // the plan's findings that only [Probe.overrideBlocks] causes
 
-	predictedMs map[Load]float64 // the duration of each load that is to be measured
+	printedLoads []Load // see [Probe.updatePlan]
 }
 
 // New plans the measurement of a server that base describes. The runs are saved in dir. peak is the number of clients
 // of the heavy load, which no other load exceeds. If peak is 0, the loads have their usual numbers of clients.
-func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err error) {
+func New(ctx context.Context, base *config.Base, s *Server, dir string, peak int) (p *Probe, err error) {
 	p = &Probe{reportedServer: s, userConfig: base, dir: dir, peakClients: peak}
 	p.index, err = readIndex(dir)
 	if err != nil {
 		return nil, err
 	}
-	return p, p.replan(burstResult{})
+	return p, p.replan(ctx, burstResult{})
 }
 
 // reconfigure derives the configuration anew, as if the server had also reported the batch limit that the bursts found.
@@ -88,25 +87,33 @@ func (p *Probe) resetFor(server *Server) error {
 		reportedServer: p.reportedServer,
 		userConfig:     p.userConfig,
 		peakClients:    p.peakClients,
-		predictedMs:    p.predictedMs,
+		printedLoads:   p.printedLoads,
 	}
 	return p.mergeServerSettings(p.userConfig)
 }
 
 // replan derives the configuration anew, and plans the loads for it.
-func (p *Probe) replan(bursts burstResult) (err error) {
+func (p *Probe) replan(ctx context.Context, bursts burstResult) (err error) {
 	if err := p.reconfigure(bursts); err != nil {
 		return err
 	}
 
-	p.Loads, err = planLoads(p.plan, p.Server.Context, p.peakClients)
-	missesPeak := func(load Load) bool { return load.Name == heavyLoad && load.Clients < p.peakClients }
-	if i := slices.IndexFunc(p.Loads, missesPeak); i >= 0 {
+	p.Loads, err = planLoads(ctx, p.plan, p.Server.Context, p.peakClients)
+	if err != nil {
+		return err
+	}
+
+	heavyClients := heavyOf(p.Loads).Clients
+	p.Loads = slices.DeleteFunc(p.Loads, func(load Load) bool {
+		return p.index.RefusedClients > 0 && load.Clients >= p.index.RefusedClients && load.Clients > heavyClients
+	})
+
+	if heavyClients < p.peakClients {
 		p.findings.Add("no_effect",
 			"--concurrency %d is more than the KV cache or the largest batch holds, so the heavy load has %s.",
-			p.peakClients, human.Counted(p.Loads[i].Clients, "client"))
+			p.peakClients, human.Counted(heavyClients, "client"))
 	}
-	return err
+	return nil
 }
 
 // Open returns the finished measurement in a folder, to be fitted without its server.
@@ -116,9 +123,9 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(p.index.Runs) != len(usualLoads) {
+	if planned := p.index.numPlanned(); len(p.index.Runs) != planned {
 		return nil, usererr.New("the measurement in %s is unfinished, with %d of %d loads",
-			dir, len(p.index.Runs), len(usualLoads)).
+			dir, len(p.index.Runs), planned).
 			Remedy("Repeat the command with --target to measure the rest.")
 	}
 
@@ -212,7 +219,18 @@ func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load,
 	}
 
 	for _, load := range missing {
-		if err := p.replayAndSave(ctx, status, load, opts); err != nil {
+		if !slices.Contains(p.Loads, load) { // a smaller load was refused
+			continue
+		}
+		err := p.replayAndSave(ctx, status, load, opts)
+
+		// A gateway may allow fewer open requests than the engine does. The heavy load's clients are enough for a fit.
+		if errors.Is(err, errRequestsFailed) && load.Clients > heavyOf(p.Loads).Clients {
+			opts.Say(usererr.Of(err).Statement() + "; that load is left out")
+			p.index.RefusedClients = load.Clients
+			_, err = p.updatePlan(ctx, opts)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -240,35 +258,30 @@ func (p *Probe) replayAndSave(ctx context.Context, status *statusClient, load Lo
 // updatePlan plans the loads, drops the unusable runs, and returns the loads that are still to be measured. It prints
 // the loads that have changed since its previous call, or all loads on the first call.
 func (p *Probe) updatePlan(ctx context.Context, opts Options) (missing []Load, err error) {
-	var printedLoads []Load
-	if p.predictedMs != nil { // nil until the first call
-		printedLoads = p.Loads
-	}
-
-	if err := p.replan(p.index.Batch); err != nil {
+	if err := p.replan(ctx, p.index.Batch); err != nil {
 		return nil, err
 	}
+	p.index.Planned = len(p.Loads)
 	p.dropUnusableRuns(opts)
 
-	const rampFactor = 1.15 // allows for the gradual start of the clients
-	p.predictedMs = map[Load]float64{}
 	for _, load := range p.Loads {
 		state := "kept in " + p.dir
 		if !p.hasRun(load) {
-			ms, err := p.predictMs(ctx, load)
+			ms, err := predictMs(ctx, p.plan, load)
 			if err != nil {
 				return nil, err
 			}
-			p.predictedMs[load] = ms
 			missing = append(missing, load)
-			state = fmt.Sprintf("about %.0f s", max(1, rampFactor*ms/1000))
+			state = fmt.Sprintf("about %.0f s", max(1, ms/1000))
 		}
 
-		if !slices.Contains(printedLoads, load) {
-			opts.Say(fmt.Sprintf("  %-5s %s of %d + %d tokens, %d at a time: %s",
-				load.Name, human.Counted(load.Requests, "request"), load.Input, load.Output, load.Clients, state))
+		if !slices.Contains(p.printedLoads, load) {
+			opts.Say(fmt.Sprintf("  %-10s %s of %d + %d tokens, %s: %s",
+				load.Name, human.Counted(load.Requests, "request"), load.Input, load.Output, load.Pace(), state))
 		}
 	}
+
+	p.printedLoads = p.Loads
 	return missing, nil
 }
 
@@ -290,16 +303,9 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 	settings.Targets = []string{p.Server.target}
 	settings.Model = p.Server.Model
 	settings.Tokens = replay.TokensLength
-	settings.Arrival = load.arrival()
+	settings.SetLoad(load.arrival())
 	settings.Run = rand.Text()[:12]
 	settings.CacheSalt = replay.SaltRun
-
-	// Clients that start together reach the server in an order that no simulation knows. Stagger those of a saved
-	// run, so that the last client starts about when the first request ends.
-	if dir != "" {
-		gapMs := math.Ceil(p.predictedMs[load] / float64(load.Requests))
-		settings.RampMs = gapMs * float64(load.Clients)
-	}
 
 	opts.Live.Out = dir
 	replayer, err := replay.Prepare(ctx, settings, load.trace(settings.Run), opts.Live)
@@ -377,14 +383,15 @@ func failedRequestsError(load Load, failed replay.Failures) error {
 // Prepare returns the correction of a finished measurement, ready to be solved.
 func (p *Probe) Prepare() (*fit.Correction, error) {
 	replays := fit.Replays{
-		HeldOut: filepath.Join(p.dir, heldOutLoad),
-		IDs:     !p.index.Runs[0].AsText,
+		IDs: !p.index.Runs[0].AsText,
 		// A simulated server chooses experts as its settings say, whatever the tokens are.
 		Random: !p.Server.Simulated,
 	}
 	for _, r := range p.index.Runs {
-		if r.Name != heldOutLoad {
-			replays.Fitted = append(replays.Fitted, filepath.Join(p.dir, r.Name))
+		if r.Name == heldOutLoad {
+			replays.HeldOut = r.replayIn(p.dir)
+		} else {
+			replays.Fitted = append(replays.Fitted, r.replayIn(p.dir))
 		}
 	}
 
@@ -407,6 +414,11 @@ func (p *Probe) measurementFindings() metrics.Findings {
 			"If several answered, each is slower than fitted. Give their number in --instances.")
 	}
 
+	if p.index.RefusedClients > 0 {
+		findings.AddAtMost(metrics.Note, "unmeasured", "Requests failed with up to %d at a time, so no batch that large was measured.",
+			p.index.RefusedClients)
+	}
+
 	var disturbedLoads []string
 	var firstDisturbance string
 	for _, r := range p.index.Runs {
@@ -421,8 +433,12 @@ func (p *Probe) measurementFindings() metrics.Findings {
 			human.Names(disturbedLoads), firstDisturbance)
 	}
 
-	byLag := func(a, b savedRun) int { return cmp.Compare(a.LagMs, b.LagMs) }
-	worstRun := slices.MaxFunc(p.index.Runs, byLag)
+	var worstRun savedRun
+	for _, r := range p.index.Runs {
+		if r.showsTTFT() && r.LagMs > worstRun.LagMs {
+			worstRun = r
+		}
+	}
 	if worstRun.LagMs > replay.DegradedMs {
 		findings.Add("times_in_doubt",
 			"The client sent a tenth of the load %s at least %s late, which counts as the server's TTFT: "+

@@ -26,34 +26,6 @@ func TestALoadSpreadsItsLengthsEvenlyAroundTheirMeans(t *testing.T) {
 	// From 70 % to 130 %, the second lies at the fractions of 0.5 + 1.618 and of 0.5 + 1.414.
 	expect.Equal(t, "input tokens", second.InputTokens, 770)
 	expect.Equal(t, "output tokens", second.OutputTokens, 124)
-
-	loads := []Load{
-		{Input: 1, Clients: 2},
-		{Input: 2, Clients: 9},
-		{Input: 3, Clients: 9},
-	}
-	expect.Same(t, "warm-up", warmUpFor(loads),
-		Load{Name: "warm-up", Input: 2, Output: 16, Clients: 9, Requests: 9})
-	expect.Same(t, "at least eight", warmUpFor(loads[:1]).Requests, 8)
-}
-
-func TestLoadsGrowWithTheRanksAndShrinkWithTheContext(t *testing.T) {
-	plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "cluster.num_instances=3", "engine.dp_size=2", "engine.max_num_seqs=10"))
-	expect.NoError(t, err)
-
-	// With its spread and the shortest output, the longest load of 6,100 tokens fits half.
-	loads, err := planLoads(plan, 3986, 0)
-	expect.NoError(t, err)
-	expect.Same(t, "loads", loads[:3], []Load{
-		{Name: "lone", Input: 250, Output: 50, Clients: 6, Requests: 18},
-		{Name: heavyLoad, Input: 500, Output: 100, Clients: 60, Requests: 180},
-		{Name: "long", Input: 3000, Output: 50, Clients: 24, Requests: 72},
-	})
-
-	for context, want := range map[int]string{128: "", 127: "at least 128 tokens"} {
-		_, err = planLoads(plan, context, 0)
-		expect.Says(t, context, err, want)
-	}
 }
 
 func TestACacheDiffersFromTheDescribedOneBeyond15Percent(t *testing.T) {

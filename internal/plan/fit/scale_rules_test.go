@@ -3,66 +3,29 @@ package fit
 import (
 	"fmt"
 	"math"
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/models/regression"
-	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func TestAResidualWeighsByItsDistribution(t *testing.T) {
-	for _, c := range []struct {
-		residual     residual
-		loss, weight float64 // at half the usual noise
-	}{
-		{residual: residual{value: 3}, loss: 9, weight: 1},
-		{residual: residual{value: 3, isMeasurement: true}, loss: 36, weight: 4},
-		{
-			residual: residual{value: 3, isMeasurement: true, longTailed: true},
-			loss:     5 * math.Log(1+36.0/4),
-			weight:   4 * 5.0 / (4 + 36),
-		},
-	} {
-		loss, weight := c.residual.lossAndWeight(0.5)
-		expect.Near(t, c, loss, c.loss)
-		expect.Near(t, c, weight, c.weight)
-	}
-
-	estimate := curveEstimate{residuals: []residual{{value: 3}, {value: -4}}}
-	expect.Near(t, "sum of squares", estimate.loss(1), 25)
-}
-
-func TestOnlyThreeSpareMeasurementsLowerTheNoise(t *testing.T) {
-	for _, c := range []struct {
-		measurements int // for four parameters
-		value, want  float64
-	}{
-		{measurements: 6, value: 0.3, want: 1},
-		{measurements: 7, value: 0.3, want: math.Sqrt(7 * 0.09 / 3)},
-		{measurements: 7, value: 0.01, want: 0.1},
-		{measurements: 7, value: 2, want: 1},
-	} {
-		measurements := slices.Repeat([]residual{{value: c.value, isMeasurement: true}}, c.measurements)
-		e := curveEstimate{residuals: append(measurements, residual{value: 9})}
-		expect.Near(t, c, e.noiseScale(), c.want)
-	}
-}
-
 func TestListedRequestsAreComparedWithoutTheirOuterTenths(t *testing.T) {
 	f := exactFit(nil)
 	f.simulatedLoads[0].medians.TPOTMs = 5
-	c := &curveFit{fitter: f}
-	expect.Near(t, "a summary", c.logRatio(0, tpot), math.Log(2))
+	expect.Near(t, "a summary", f.logRatio(0, tpot), math.Log(2))
 
 	tpotsMs := []float64{900, 1, 10, 10, 10, 10, 40, 40, 40, 40, 0}
 	for _, ms := range tpotsMs {
 		f.loads[0].Times = append(f.loads[0].Times, timesWith(1, ms))
 	}
 	f.simulatedLoads[0].times = []measurement.Times{timesWith(1, 5)}
-	expect.Near(t, "a geometric mean of 20", c.logRatio(0, tpot), math.Log(4))
+	expect.Near(t, "a geometric mean of 20", f.logRatio(0, tpot), math.Log(4))
+
+	f.loads[0].Times = []measurement.Times{timesWith(1, 900), timesWith(1, 10), timesWith(1, 9)}
+	expect.Near(t, "the middle one of three", f.logRatio(0, tpot), math.Log(2))
 }
 
 func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
@@ -132,52 +95,21 @@ func TestShortAndLongPromptsTellTheirTermFromTheTimePerRequest(t *testing.T) {
 
 	o := correctAll(t, smallServer(), logs...)
 
-	got := terms.Of(o.Card).Times(o.Card.Weights[0])
-	expectWithin(t, "the term of a pass", got[terms.Base], 1, 0.05)
-	expectWithin(t, "the term of prompts", got[terms.Prompts], 1.5, 0.07)
+	got := o.Speed.Terms.Times(o.Speed.Factor)
+	expectWithin(t, "the term of a pass", got.Base, 1, 0.05)
+	expectWithin(t, "the term of prompts", got.Prompts, 1.5, 0.07)
 	expectWithin(t, "µs per request", o.Card.Requests.RequestUs, 40_000, 0.15)
-}
-
-// Without measurements, the terms differ least from their mean and the time from the described one.
-func TestAStepLeadsToTheMinimumOfThePriors(t *testing.T) {
-	c := &curveFit{
-		fitter:      &fitter{measuredFleet: serversOf(t)},
-		startParams: onlyFactor(1),
-		requestMs:   10,
-		lowerBounds: curvePoint{-2, -2, -2, -1},
-		upperBounds: curvePoint{2, 2, 2, 1},
-	}
-
-	from, err := c.evaluate(t.Context(), curvePoint{0.7, 0, -0.7, 3})
-	expect.NoError(t, err)
-	expect.Same(t, "within the bounds", from.point, curvePoint{0.7, 0, -0.7, 1})
-	expect.Near(t, "time per request", c.params.requestMs, 10+30)
-	expect.Near(t, "tokenizing", c.params.tokenUs, 1000*c.configuredFront().TokenMs)
-	wantLoss := 2*2 + 2*2 + 5*math.Log(1.25)
-	expect.Near(t, "loss", from.loss(1), wantLoss)
-
-	step, err := c.gaussNewtonStep(t.Context(), from, 1)
-	expect.NoError(t, err)
-	expect.Equal(t, "step between the first terms", fmt.Sprintf("%.3f", step[0]-step[1]), "0.700")
-	expect.Equal(t, "step between the last terms", fmt.Sprintf("%.3f", step[1]-step[2]), "0.700")
-	expect.Equal(t, "step of the time", fmt.Sprintf("%.3f", step[3]), "1.000")
-
-	from, err = c.evaluate(t.Context(), curvePoint{0.7, 0.7, -1.4, 0.5})
-	expect.NoError(t, err)
-	next, err := c.improve(t.Context(), from, 1)
-	expect.NoError(t, err)
-	expect.Same(t, "no term moves by more than 0.7", fmt.Sprintf("%.2f", next.point), "[0.35 0.35 -0.70 0.25]")
 }
 
 func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
 	base := serversOf(t).baseConfig
 	fitted := shortLog(t, 1, 1000, smallServer("latency.speedup=0.8", "latency.request_us=0"))
 
-	_, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: fitted})
+	_, err := PrepareReplays(base, Replays{Fitted: []Replay{{Dir: fitted}}, HeldOut: Replay{Dir: fitted}})
 	expect.Says(t, "a copy", err, "are copies of each other")
 
 	heldOut := shortLog(t, 1, 1001, smallServer("latency.speedup=0.4", "latency.request_us=0"))
-	c, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: heldOut})
+	c, err := PrepareReplays(base, Replays{Fitted: []Replay{{Dir: fitted}}, HeldOut: Replay{Dir: heldOut}})
 	expect.NoError(t, err)
 	o, err := c.Solve(t.Context())
 	expect.NoError(t, err)
@@ -185,4 +117,32 @@ func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
 	expect.Same(t, "factor", fmt.Sprintf("%.1f", o.Card.Weights[0]/1.25), "1.0")
 	wantErrors := fmt.Sprintf("%.1v", regression.SumUp([]float64{-0.5, -0.5}))
 	expect.Same(t, "twice as slow", fmt.Sprintf("%.1v", o.Card.Requests.HeldOut), wantErrors)
+
+	// The fit is written all the same.
+	expect.NoError(t, o.Refusal)
+	expect.Says(t, "findings", textOf(o.Findings), "description_in_doubt With the best correction*still off by 50*at least that margin")
+}
+
+func TestAFitSaysWhichFigureItMakesOverTenPointsWorse(t *testing.T) {
+	for afterRate, want := range map[float64]string{
+		117: "",
+		83:  "",
+		149: "The fit makes the throughput of row worse: its prediction is +49 % off, and was +8 % off before.",
+		81:  "The fit makes the throughput of row worse: its prediction is −19 % off, and was +8 % off before.",
+	} {
+		outcome := Outcome{
+			Card:        &regression.Card{Requests: &regression.RequestCard{}},
+			Loads:       []*measurement.Load{{Name: "dir/row"}},
+			uncorrected: []Comparisons{{ThroughputName: {Measured: 100, Predicted: 108}}},
+			Comparisons: []Comparisons{{ThroughputName: {Measured: 100, Predicted: afterRate}}},
+		}
+
+		expect.Equal(t, afterRate, strings.ReplaceAll(outcome.Opening(), ".0", ""), want)
+	}
+
+	check := &regression.PointCard{Data: "check"}
+	check.Measured.TTFTMs = 100
+	check.Before.TTFTMs, check.Predicted.TTFTMs = 100, 120
+	outcome := Outcome{Card: &regression.Card{Requests: &regression.RequestCard{Check: check}}}
+	expect.Says(t, "a latency of the held-out load", outcome.Opening(), "makes the TTFT of check worse")
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/config"
-	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
@@ -99,18 +98,18 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 		"cluster.num_instances=2", "engine.tensor_parallel_size=2", "latency.weights=fp8", "latency.gpu=h200-sxm", "engine.backend=sglang",
 	} {
 		if tpotMs(fitted, change) == tpotMs(factorAlone, change) {
-			t.Errorf("%s: the terms do not apply", change)
+			t.Errorf("%s: the scales do not apply", change)
 		}
 	}
 }
 
-func TestOnlyLoadsWithATPOTGiveTerms(t *testing.T) {
+func TestOnlyLoadsWithATPOTGiveScales(t *testing.T) {
 	withoutTPOT := closedLoop(t, 1, slowPrompts(), "median_ttft_ms")
 	withTPOT := closedLoop(t, 8, slowPrompts(), bothMedians...)
 
 	o := correctAll(t, smallServer(), withoutTPOT, withTPOT)
 
-	if terms.Of(o.Card) != terms.None {
+	if len(o.Card.Weights) != 1 {
 		t.Error(o.Card.Weights)
 	}
 }

@@ -1,0 +1,47 @@
+package predict
+
+import (
+	"github.com/reprise-sim/reprise/internal/base/leastsquares"
+	"github.com/reprise-sim/reprise/internal/base/portablemath"
+	"github.com/reprise-sim/reprise/internal/models/roofline"
+)
+
+// restoringScales returns the scales, nearest to the stored ones, under which the reference passes and their launches
+// take their stored times. A scale that no such pass shows changes as its neighbours do.
+func (t *referenceTimer) restoringScales(stored roofline.Scales) roofline.Scales {
+	const timeStdDev, maxChange = 0.01, 7 // of logarithms
+
+	scalesAt := func(point []float64) roofline.Scales {
+		scales := stored
+		for i, change := range ScaleChanges(point) {
+			scales[i] *= change
+		}
+		return scales
+	}
+	timeResidual := func(ms, storedMs float64) leastsquares.Residual {
+		return leastsquares.Residual{Value: portablemath.Ln(ms/storedMs) / timeStdDev}
+	}
+
+	problem := leastsquares.Problem{MinNoise: 1, MaxNoise: 1}
+	for range roofline.NumScales {
+		problem.Parameters = append(problem.Parameters,
+			leastsquares.Parameter{Low: -maxChange, High: maxChange, Nudge: 0.01, MaxStep: 1})
+	}
+
+	problem.Residuals = func(point []float64) ([]leastsquares.Residual, error) {
+		residuals, scales := ScalePriors(point), scalesAt(point)
+		for i, reference := range t.references {
+			ms, launchMs := t.passes[i].timesMs(scales)
+			residuals = append(residuals, timeResidual(ms, reference.Ms))
+
+			// Today's model may run the pass in a full graph, whatever the scales are.
+			if reference.LaunchMs > 0 && launchMs > 0 {
+				residuals = append(residuals, timeResidual(launchMs, reference.LaunchMs))
+			}
+		}
+		return residuals, nil
+	}
+
+	point, _ := problem.Solve(make([]float64, roofline.NumScales)) // the residuals cannot fail
+	return scalesAt(point)
+}
