@@ -44,14 +44,31 @@ type calibratedPool struct {
 	// as well if that measurement had another layout or format, or if the pool is a prefill or decode pool.
 	hasCorrection, isCarriedOver bool
 	measuredWithImages           bool
-	linkAssumption               string // see [deploy.Deployment.AssumedLink]
+	fittedLoads                  *regression.RequestCard // of a correction that applies; may be nil
+	linkAssumption               string                  // see [deploy.Deployment.AssumedLink]
 	linkRemedy                   advice.Advice
 }
 
 func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.isCarriedOver }
 
-// rangeOf returns the error range of a metric, which the user's own measurements may narrow.
+// rangeOf returns the error range of a metric, which the user's own measurements may narrow. It covers the errors that a
+// correction has left at the loads of a measured server.
 func (c *calibratedPool) rangeOf(metric string) calibration.Range {
+	median := func(m regression.Medians) float64 {
+		return map[string]float64{calibration.TPOT: m.TPOTMs, calibration.TTFT: m.TTFTMs}[metric]
+	}
+	low, high := c.fittedLoads.RatioRange(median)
+
+	r := c.publishedRangeOf(metric)
+	if low < min(1, r.Low) || high > max(1, r.High) {
+		r.Low, r.High = min(r.Low, low), max(r.High, high)
+		r.Like += ", and widened to the errors of the fit"
+	}
+	return r
+}
+
+// publishedRangeOf returns the range that published runs show for pools like this one.
+func (c *calibratedPool) publishedRangeOf(metric string) calibration.Range {
 	correctionHolds := c.measuredByUser() || (c.hasCorrection && c.Unmeasured() == "")
 	if metric == calibration.TPOT && correctionHolds {
 		return calibration.CorrectedRange(c.isCarriedOver)
@@ -127,6 +144,10 @@ func calibratedPools(plan *Plan, p90Prompt int64) (pools []calibratedPool) {
 		calibrated := calibratedPool{Deployment: roofline.Describe(min(p90Prompt, int64(plan.Buckets[pool.Bucket].Max)))}
 		calibrated.linkAssumption, calibrated.linkRemedy = pool.AssumedLink()
 		calibrated.Traits |= plan.Traits(pool)
+
+		if pool.Corrected() {
+			calibrated.fittedLoads = pool.Correction().Card.Requests
+		}
 
 		// A correction counts only if it has measured decodes on this GPU and engine.
 		if c := pool.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {

@@ -91,7 +91,7 @@ func exclusionsOf(sp *space.Space) []study.Exclusion {
 }
 
 // coverageOf names the model, GPU and TP size on which a correction was measured, if the first pool of some shape uses
-// the correction's fitted terms. Otherwise it returns nil.
+// the correction's fitted scales. Otherwise it returns nil.
 func coverageOf(sp *space.Space) *study.Coverage {
 	for _, shape := range sp.Shapes() {
 		if p := shape.Pools()[0]; p.HasTerms() {

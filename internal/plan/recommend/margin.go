@@ -177,8 +177,8 @@ func marginOfPools(sp *space.Space) (margin defaultMargin) {
 			}
 
 			margin.isPredicted = margin.isPredicted || isPredicted(pool)
-			if needed := marginOfDoubt(pool.Correction()); needed > doubted.Margin {
-				doubted = study.DoubtedFit{File: pool.Correction().File, Margin: needed}
+			if needed := marginOfDoubt(pool.Correction()); needed.Margin > doubted.Margin {
+				doubted = needed
 			}
 		}
 	}
@@ -189,18 +189,24 @@ func marginOfPools(sp *space.Space) (margin defaultMargin) {
 	return margin
 }
 
-// marginOfDoubt returns the margin that takes a correction in doubt to the uncorrected speed with the default margin. It is
-// 0 for a slower or a sound correction, and for nil. Such a correction stays applied, because it may also hold a gateway's
-// delay or the size of a KV cache.
-func marginOfDoubt(correction *predict.Correction) float64 {
+// marginOfDoubt returns the margin that takes a correction in doubt to the uncorrected speed with the default margin, or
+// the error that it has left in a measured TPOT if that is larger. The margin is 0 for a sound correction, and for nil. One
+// in doubt stays applied, because it may also hold a gateway's delay or the size of a KV cache.
+func marginOfDoubt(correction *predict.Correction) study.DoubtedFit {
 	isDoubt := func(f regression.Finding) bool { return simulate.PutsFitInDoubt(f.Code) }
 	if correction == nil || !correction.Applies || !slices.ContainsFunc(correction.Card.Findings, isDoubt) {
-		return 0
+		return study.DoubtedFit{}
 	}
 
 	const tolerance = 1e-9 // keeps a whole percentage from being rounded up
-	percent := float64(100 * ((1+study.DefaultMargin)/correction.Factor - 1))
-	return max(0, math.Ceil(percent-tolerance)/100)
+	toUncorrected := max(0, (1+study.DefaultMargin)/correction.Factor-1)
+	misfit := correction.Card.Requests.TPOTMisfit()
+	percent := float64(100 * max(toUncorrected, misfit))
+	return study.DoubtedFit{
+		File:         correction.File,
+		Margin:       max(0, math.Ceil(percent-tolerance)/100),
+		CoversMisfit: misfit > toUncorrected,
+	}
 }
 
 // FittedSpeed is what a fit to measurements has found.

@@ -28,6 +28,8 @@ type DoubtedFit struct {
 	File string `json:"file"`
 	// Margin takes the corrected speed to the uncorrected one with [DefaultMargin], in whole percent.
 	Margin float64 `json:"margin"`
+	// CoversMisfit is set if Margin is instead the error that the fit has left in a measured TPOT, because that is larger.
+	CoversMisfit bool `json:"covers_misfit,omitempty"`
 	// The answer has that margin unless this is set.
 	Objection MarginObjection `json:"objection,omitempty"`
 }

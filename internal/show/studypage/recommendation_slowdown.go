@@ -35,6 +35,9 @@ func describeDoubtedFit(fit *study.DoubtedFit, medium outputMedium) string {
 
 	doubt := "The prediction uses " + fit.File + ", whose fit is in doubt."
 	speed := "the uncorrected speed with a margin of " + formatMargin(study.DefaultMargin)
+	if fit.CoversMisfit {
+		speed = "servers that are " + formatMargin(fit.Margin) + " slower, as far as the fit missed a measured TPOT"
+	}
 	if fit.Objection != "" {
 		return doubt + " The fleet is not sized for " + speed + ", because " +
 			describeDroppedMargin(study.DroppedMargin{Margin: fit.Margin, Reason: fit.Objection}) + "."
