@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/predict"
 	"github.com/reprise-sim/reprise/internal/models/roofline"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/simulate"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 	"github.com/reprise-sim/reprise/internal/simulate/engine"
 	"github.com/reprise-sim/reprise/internal/simulate/footprint"
@@ -31,6 +32,7 @@ type latencyShowFlags struct {
 	settings    latency.Settings
 	deployment  latency.Deployment
 	memory      capacity.Settings
+	fittedFile  string
 	prompts     []string
 	decodes     []string
 	ranks       []string
@@ -46,8 +48,8 @@ func newLatencyShow() *cobra.Command {
 		Use:   "show",
 		Short: "Show what a forward pass costs, operator by operator",
 		Long: `Show the time of a forward pass on a GPU by operator: milliseconds, share, FLOPs, bytes, fraction of peak speed
-and the source of its constants. Also show the memory plan; unset memory flags get the engine's defaults for the
-GPU.
+and the source of its constants. Also show the parts of the pass that reprise fit corrects, and the memory plan;
+unset memory flags get the engine's defaults for the GPU. With --fitted, unset flags are those of the measured server.
 
 --prefill N@BEFORE adds a chunk of N prompt tokens after BEFORE cached tokens. --decodes N@CONTEXT adds N decoding
 requests with CONTEXT tokens each. With several --decodes, or with neither flag, each forward pass gets one row.
@@ -72,6 +74,8 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 		"engine `PRESET` for host time and CUDA graphs, such as vllm or sglang, as in latency.engine")
 	flags.StringVar(&s.Calibration, "calibration", "",
 		"corrections from measured runs, as in latency.calibration: `auto|engine|off`")
+
+	flags.StringVar(&f.fittedFile, "fitted", "", "apply a `FILE` that reprise fit wrote")
 
 	flags.IntVar(&f.deployment.TensorParallel, "tp", 1, "tensor parallel size: GPUs per data-parallel rank")
 	flags.IntVar(&f.deployment.DecodeContextParallel, "dcp", 1,
@@ -110,22 +114,25 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 
 // predictedPass is a forward pass with its predicted time and its operators.
 type predictedPass struct {
-	Name  string          `json:"name"`
-	Ms    float64         `json:"ms"`
-	Lines []roofline.Line `json:"lines,omitempty"`
-	Ranks []stepRank      `json:"ranks,omitempty"`
+	Name  string                `json:"name"`
+	Ms    float64               `json:"ms"`
+	Parts []roofline.ScaledPart `json:"parts,omitempty"`
+	Lines []roofline.Line       `json:"lines,omitempty"` // without any correction
+	Ranks []stepRank            `json:"ranks,omitempty"`
 	sums  latency.Pass
 }
 
 type latencyReport struct {
-	Model    string              `json:"model"`
-	Predicts string              `json:"predicts"`
-	Memory   *capacity.Breakdown `json:"memory"`
-	Problem  string              `json:"memory_problem,omitempty"`
-	Shortage *study.Shortage     `json:"shortage,omitempty"`
-	Findings metrics.Findings    `json:"findings"`
-	Passes   []predictedPass     `json:"passes"`
-	Expected []string            `json:"expected,omitempty"`
+	Model    string `json:"model"`
+	Predicts string `json:"predicts"`
+	// Correction is the factor of --fitted, if that is a correction which applies.
+	Correction float64             `json:"correction,omitempty"`
+	Memory     *capacity.Breakdown `json:"memory"`
+	Problem    string              `json:"memory_problem,omitempty"`
+	Shortage   *study.Shortage     `json:"shortage,omitempty"`
+	Findings   metrics.Findings    `json:"findings"`
+	Passes     []predictedPass     `json:"passes"`
+	Expected   []string            `json:"expected,omitempty"`
 
 	blockSize int
 }
@@ -180,34 +187,36 @@ func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 
 func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	w := cmd.OutOrStdout()
-	if !cmd.Flags().Changed("dp") {
-		f.deployment.DataParallel = max(1, len(f.ranks))
+	loader := new(predict.Loader)
+	if cmd.Flags().Changed("fitted") {
+		if err := f.startFromFit(cmd.Flags(), loader); err != nil {
+			return err
+		}
 	}
-	f.deployment.Backend, _, _ = strings.Cut(cmp.Or(f.settings.Engine, "vllm"), "-")
+
+	if !cmd.Flags().Changed("dp") {
+		f.deployment.DataParallel = max(f.deployment.DataParallel, len(f.ranks))
+	}
+	f.deployment.Backend, _, _ = strings.Cut(cmp.Or(f.settings.Engine, f.deployment.Backend, "vllm"), "-")
 	f.deployment.Draft.Tokens = int(f.draftTokens)
 	if err := f.validate(cmd.Flags().Changed); err != nil {
 		return f.explainError(cmd, err)
 	}
 
-	loader := new(predict.Loader)
 	deployment, resolveErr := f.resolve(loader) // the model's own errors are reported first
 	graphs := deployment.Graphs()
 	f.deployment.GraphTokens, f.deployment.PromptGraphTokens = graphs.Tokens, graphs.PromptTokens
 
-	setup, err := loader.Setup(f.settings, f.deployment)
+	named, model, err := loader.RooflineFor(f.settings, f.deployment)
 	if err != nil {
 		return f.explainError(cmd, err)
-	}
-	model, err := roofline.New(setup)
-	if err != nil {
-		return err
 	}
 	passes, err := f.predictPasses(model)
 	if err != nil {
 		return err
 	}
 
-	report := latencyReport{Model: model.Name(), Predicts: model.Predicts(), Passes: passes}
+	report := latencyReport{Model: named.Name(), Predicts: latency.Predicts(named), Passes: passes}
 
 	// The range to expect on real servers is given for the longest context of any pass.
 	var longestContext int64
@@ -215,7 +224,11 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 		longestContext = max(longestContext, p.sums.DecodeLongest,
 			(p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
 	}
-	report.Expected = model.Expect(longestContext, 0, 0)
+	if correction := loader.Correction(f.settings, f.deployment); correction != nil && correction.Applies {
+		report.Correction = correction.Factor
+	} else {
+		report.Expected = model.Expect(longestContext, 0, 0)
+	}
 
 	if settingErr, ok := errors.AsType[*setting.Error](resolveErr); ok { // unlike withFlagNames, this leaves the key for JSON
 		settingErr.Wording = settingErr.Message().Named(func(key string) usererr.Name {
@@ -229,6 +242,7 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	report.Memory = deployment.Memory
 	report.blockSize = deployment.Engine.BlockSize
 	report.Findings = deployment.StartUp("")
+	report.Findings.Join((&simulate.Pool{Deployment: deployment}).CorrectionFindings()...)
 	if deployment.Shortage != nil {
 		report.Problem = f.explainShortage(&deployment, report.Findings)
 	}
@@ -292,7 +306,8 @@ func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass
 		if err != nil {
 			return nil, err
 		}
-		p.Ms, p.Lines = duration.Ms(), model.Explain(&p.sums)
+		p.Ms, p.Parts = f.withSpeedup(duration, model.ScaledParts([]latency.Pass{p.sums}))
+		p.Lines = model.Explain(&p.sums)
 	}
 	return passes, nil
 }
@@ -364,7 +379,7 @@ func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	for _, line := range report.Findings.Opening(width) {
 		fmt.Fprintln(w, line)
 	}
-	if err := printPasses(w, report.Passes); err != nil {
+	if err := printPasses(w, report.Passes, report.Correction > 0); err != nil {
 		return err
 	}
 
@@ -376,8 +391,8 @@ func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	return err
 }
 
-// printPasses prints a row for each of several forward passes, or for each operator of a single one.
-func printPasses(w io.Writer, passes []predictedPass) error {
+// printPasses prints a row for each of several forward passes, or for each part and operator of a single one.
+func printPasses(w io.Writer, passes []predictedPass, isCorrected bool) error {
 	if len(passes) > 1 {
 		fmt.Fprintln(w, "Time of a forward pass (prefill TOKENS@CACHED, decodes REQUESTS@CONTEXT):")
 		t := screen.Table{Numbered: true}
@@ -389,8 +404,20 @@ func printPasses(w io.Writer, passes []predictedPass) error {
 
 	pass := &passes[0]
 	fmt.Fprintf(w, "%s: %.3f ms\n\n", pass.Name, pass.Ms)
+	if err := printParts(w, pass.Parts, isCorrected); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
 	if err := printRanks(w, pass.Ranks); err != nil {
 		return err
+	}
+
+	builtInMs := 0.0
+	for _, l := range pass.Lines {
+		builtInMs += l.Ms
+	}
+	if isCorrected {
+		fmt.Fprintf(w, "Without the fit, its operators take %.3f ms:\n\n", builtInMs)
 	}
 
 	t := screen.NewTable("operator", "ms", "share", "GFLOP", "GB", "of full speed", "<from")
@@ -400,7 +427,7 @@ func printPasses(w io.Writer, passes []predictedPass) error {
 			ofPeak = fmt.Sprintf("%.0f %%", 100*l.LimitMs/l.Ms)
 		}
 		t.Addf("%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t%s",
-			l.Name, l.Ms, 100*l.Ms/pass.Ms, l.FLOPs/1e9, (l.Bytes+l.Message)/1e9, ofPeak, source)
+			l.Name, l.Ms, 100*l.Ms/builtInMs, l.FLOPs/1e9, (l.Bytes+l.Message)/1e9, ofPeak, source)
 	}
 	return t.Write(w)
 }

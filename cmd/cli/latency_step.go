@@ -77,7 +77,7 @@ func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, 
 
 	duration, err := model.Step(ranks)
 	slowest, lines := model.ExplainStep(ranks)
-	step.Ms = duration.Ms()
+	step.Ms, step.Parts = f.withSpeedup(duration, model.ScaledParts(ranks))
 	step.Lines = lines
 	step.Ranks[slowest].Slowest = true
 	step.sums = ranks[slowest]

@@ -83,7 +83,7 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 		file.fittedModel = laxjson.Get(text, "settings.model_name").Str
 		file.fittedGPU = laxjson.Get(text, "settings.gpu").Str
 		file.fittedDigest = laxjson.Get(text, "digest").Str
-		file.fittedSpeed.Factor = cmp.Or(laxjson.Get(text, "weights.0").Num, 1)
+		file.fittedSpeed.Factor = cmp.Or(s.factorOf(ctx, file), laxjson.Get(text, "weights.0").Num, 1)
 
 		// The errors can be ignored, because the program validates the file.
 		_ = json.Unmarshal([]byte(laxjson.Get(text, "findings").Raw), &file.fittedSpeed.Findings)
@@ -94,6 +94,15 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 		err = s.identifyByProgram(ctx, file, text, in.Kind)
 	}
 	return err
+}
+
+// factorOf returns the factor of a correction as the program applies it, which may differ from the stored one. It is 0 for
+// any other fit, and if the program cannot rebuild the measured server, whose correction then applies as stored.
+func (s *Server) factorOf(ctx context.Context, file *upload) float64 {
+	var shown struct{ Correction float64 }
+	cmd := command{files: []upload{*file}}.withArgs("latency", "show", "--fitted="+file.path)
+	_ = s.executor.runJSON(ctx, cmd, &shown, nil) // every run with a bad file reports it
+	return shown.Correction
 }
 
 // identifyByProgram finds the kind of an upload by trying the program's readers on it.
