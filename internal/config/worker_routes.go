@@ -1,8 +1,6 @@
 package config
 
 import (
-	"cmp"
-
 	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
@@ -13,6 +11,7 @@ func (c *Config) WorkerRoutes() servercmd.WorkerRoutes {
 		return servercmd.WorkerRoutes{}
 	}
 
-	command, pool := c.userServers.fleet.Pools[0].Command(), &c.Plan().Pools[0]
-	return command.WorkerRoutes(releases.Engine{Version: cmp.Or(command.Version, pool.Facts.Version), Rules: pool.Engine.Rules})
+	command := c.userServers.fleet.Pools[0].Command()
+	engine := releases.Engine{Version: c.serverSync().versionOf(command), Rules: c.Plan().Pools[0].Engine.Rules}
+	return command.WorkerRoutes(engine)
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,8 +106,10 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 	}{
 		"vllm-router": {command: vllmCommand, isReplayed: true, comparesReuse: true},
 		"vllm-router with two pools": {
-			command:    vllmCommand,
-			flags:      "--set cluster.prefill={} --set cluster.decode.router.mode=round_robin",
+			command: vllmCommand,
+			// Slow prefills make the search choose several prefill instances.
+			flags: "--set cluster.prefill.engine.max_num_seqs=1 --set cluster.prefill.latency.prefill_ms=60 " +
+				"--set cluster.decode.router.mode=round_robin",
 			isReplayed: true,
 		},
 		"vllm-router without the flag": {command: vllmCommand, droppedFlag: "--enable-scale-out"},
@@ -121,12 +124,12 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 			answer := rig.runForSummary(program,
 				append(strings.Fields(search), trace, "--out", rig.dir, "--server-command", c.command)...)
 			numInstances := int(answer.Get("best.instances").Int())
-			if numInstances < 2 {
-				t.Fatalf("the fleet needs no router: %s", answer.Get("best"))
-			}
 			runFolder := filepath.Join(t.TempDir(), "run")
 			simulated := rig.runForSummary(program, "simulate", rig.dir, "--out", runFolder)
 			conversations := readConversations(t, runFolder)
+			if !slices.ContainsFunc(conversations, func(turns []turn) bool { return turns[0].worker != conversations[0][0].worker }) {
+				t.Fatalf("one worker computes all prompts, so every turn returns to it: %s", answer.Get("best"))
+			}
 
 			tap := newWorkerTap()
 			router := rig.launchFleet(tap, numInstances, path, "REPRISE="+program, "DROPPED_FLAG="+c.droppedFlag)
