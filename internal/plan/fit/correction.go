@@ -134,6 +134,9 @@ type fitter struct {
 	usesTTFT       []bool // for each load, whether its TTFT counts in the fit
 	ambiguousLoads []int  // indexes of the summaries that do not determine the time per request
 
+	// singleFactor is the best factor without scales, or 0 unless scales were fitted.
+	singleFactor float64
+
 	numRuns int  // calls of [fitter.simulate]
 	inRange bool // see [fitter.isInRange]
 }

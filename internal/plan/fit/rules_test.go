@@ -95,6 +95,10 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 			change: func(f *fitter, _ *measurement.Load) { f.inRange = true }},
 		{factor: 0.49, refusal: "take 0.49 times"},
 		{factor: 3.05, refusal: "take 3.05 times as long as predicted, so the stated configuration*speedup=0.98"},
+		{factor: 3.05, finding: "in prefill or decode alone", // its prompts are slow, but its TPOTs are usual
+			change: func(f *fitter, _ *measurement.Load) { f.singleFactor = 1.2 }},
+		{factor: 3.05, refusal: "take 3.05 times",
+			change: func(f *fitter, _ *measurement.Load) { f.singleFactor = 4 }},
 		{factor: 16, refusal: "take at least 16.00 times"},
 		{factor: 1.0 / 16, refusal: "take at most 0.06 times"},
 

@@ -77,6 +77,8 @@ func (f *fitter) leastResidualMs() float64 {
 // fitScales fits the scales and the time per request. suggestedRequestMs is an estimate of that time, or NaN.
 func (f *fitter) fitScales(ctx context.Context, suggestedRequestMs float64) error {
 	fit := &scaleFit{fitter: f, startParams: f.params, tpotLoads: f.loadsWithTPOT(), requestMs: f.configuredFront().Ms}
+	f.singleFactor = f.params.factor
+
 	maxRequestMs := math.Inf(1)
 	for _, i := range fit.tpotLoads {
 		if f.loads[i].Medians.TTFTMs > 0 && !f.inOpenQueue(i) && !slices.Contains(f.ambiguousLoads, i) {
