@@ -23,8 +23,8 @@ import (
 // [rulesKey].
 
 // assumeVersion notes what the run assumes for a pool whose source, an image or a log, gives no version. It returns the
-// version of KServe's preset if that applies. Otherwise it returns "", and the pool has the stated rules, or those of a
-// correction, or else the newest.
+// version of KServe's preset or of llm-d's nearest release if that applies. Otherwise it returns "", and the pool has the
+// stated rules, or those of a correction, or else the newest.
 func (r *fleetReader) assumeVersion(poolIndex int, source string) (version string) {
 	const format = "The %s does not give the version of %s, so the run assumes the rules and defaults of %s%s."
 	command := r.fleet.Pools[poolIndex].Command()
@@ -36,6 +36,7 @@ func (r *fleetReader) assumeVersion(poolIndex int, source string) (version strin
 	if r.sites != nil {
 		site = r.sites[poolIndex]
 	}
+	llmdVersion, isOfLLMD := servercmd.LikelyLLMDVersion(site.Image)
 
 	switch {
 	case r.finalConfig.isSet(rulesKey):
@@ -50,7 +51,14 @@ func (r *fleetReader) assumeVersion(poolIndex int, source string) (version strin
 			"The LLMInferenceService names no image, so the run assumes vLLM %s, as in KServe 0.21, and follows the rules of %s%s.",
 			r.assumedVersion, rules, imageAdvice.Tail())
 		return r.assumedVersion
-	case servercmd.IsLLMDRelease(site.Image):
+	case llmdVersion != "" && backend == "vllm":
+		r.assumedVersion = llmdVersion
+		rules, _ := releases.RulesFor(backend, r.assumedVersion)
+		r.addNote(rulesKey,
+			"The version of vLLM in this image is unknown. The run assumes %s, as in llm-d's nearest release, and follows the rules of %s.",
+			r.assumedVersion, rules)
+		return r.assumedVersion
+	case isOfLLMD:
 		r.addNote(rulesKey,
 			"The version of %s in this image of llm-d is unknown. The run assumes the rules and defaults of %s, but it is probably older%s.",
 			backend, newestRules, versionAdvice.Tail())
@@ -64,14 +72,13 @@ func (r *fleetReader) assumeVersion(poolIndex int, source string) (version strin
 func (r *fleetReader) noteEarlierCaching(isAssumed bool) {
 	const fact = "Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28"
 	if isAssumed {
-		r.addNote(tunable.PrefixCaching, fact+", because the run assumes vLLM %s for an LLMInferenceService without an image%s.",
-			r.assumedVersion, imageAdvice.Tail())
+		r.addNote(tunable.PrefixCaching, fact+", because the run assumes vLLM %s%s.", r.assumedVersion, imageAdvice.Tail())
 	} else {
 		r.addRoutineNote(tunable.PrefixCaching, fact+".")
 	}
 }
 
-// yieldAssumedVersion takes back the version of KServe's preset, with its keys and notes, if a description of the
+// yieldAssumedVersion takes back an assumed version, with its keys and notes, if a description of the
 // servers has their version.
 func (s serverKeySync) yieldAssumedVersion(description *serverDescription) {
 	if !s.hasAssumedVersion || description.servers.Version == "" {

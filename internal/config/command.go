@@ -44,7 +44,7 @@ type userServers struct {
 	deployment    *manifest.Deployment  // the files of that fleet, or nil
 	serverFacts
 
-	hasAssumedVersion bool // Version is only that of KServe's preset
+	hasAssumedVersion bool // Version is only a guess
 }
 
 // serverFacts are the facts about the servers that a run.json or a correction stores with their commands.

@@ -46,7 +46,7 @@ type fleetReader struct {
 	record         rundir.ServerCommand
 
 	sites          []*manifest.Site // of each pool; nil unless the fleet comes from manifests
-	assumedVersion string           // the [manifest.Site].PresetVersion, if some pool gets it
+	assumedVersion string           // the result of [fleetReader.assumeVersion], if some pool has one
 
 	sharesAutoscaler bool // one autoscaler sizes all pools
 }

@@ -79,6 +79,8 @@ func TestAnOwnRouterThatCannotSeePromptsRoutesByLoad(t *testing.T) {
 		{name: "0.32", command: vllmInImage("v0.32.0") + " & " + routerOfFour, modes: byLoadMode, finding: routesByLoad},
 		{name: "0.31", command: vllmInImage("v0.31.0") + " & " + routerOfFour, modes: byCacheMode, finding: "chats with tools"},
 		{name: "0.29", command: vllmInImage("v0.29.0") + " & " + routerOfFour, modes: byCacheMode},
+		{name: "an old llm-d", command: "docker run llm-d-cuda:v0.7.1 " + hidingFleet, modes: byCacheMode},
+		{name: "negated", command: plainVLLM + " --no-enable-scale-out & " + routerOfFour, modes: byLoadMode, finding: routesByLoad},
 		{name: "the flag", command: plainVLLM + " --enable-scale-out & " + routerOfFour, modes: byCacheMode},
 
 		{name: "a router that matches text", command: "pip install vllm-router==0.1.16.1; " + hidingFleet, modes: byCacheMode},
@@ -187,17 +189,17 @@ func simulateOwnFleet(t *testing.T, sources Sources) (*Simulation, float64) {
 	return s, cachedTokens / promptTokens
 }
 
-func TestOnlyAHitRateThatNeedsAffinityOverrulesTheGuess(t *testing.T) {
-	// Among four servers, a quarter of the second turns find their history by chance, and 7 in 16 of the third.
-	byChance := func(session, turn int) bool { return session%16 < 1+3*turn }
+// hitsByChance holds among four servers for a quarter of the second turns, and for 7 in 16 of the third.
+func hitsByChance(session, turn int) bool { return session%16 < 1+3*turn }
 
+func TestOnlyAHitRateThatNeedsAffinityOverrulesTheGuess(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		hasHit        func(session, turn int) bool
 		mode, finding string
 	}{
 		{name: "every turn hits", hasHit: func(int, int) bool { return true }, mode: byCacheMode, finding: logShowsSight},
-		{name: "hits by chance", hasHit: byChance, mode: byLoadMode, finding: routesByLoad},
+		{name: "hits by chance", hasHit: hitsByChance, mode: byLoadMode, finding: routesByLoad},
 		{name: "no counts", mode: byLoadMode, finding: routesByLoad},
 	} {
 		log, dir := writeConversations(t, c.hasHit), filepath.Join(t.TempDir(), "run")
@@ -221,6 +223,18 @@ func TestOnlyAHitRateThatNeedsAffinityOverrulesTheGuess(t *testing.T) {
 			t.Errorf("%s: the run has a hit rate of %.2f, and the log of %.2f", c.name, hitRate, *logged)
 		}
 	}
+}
+
+func TestAStoredRunReadsAnotherTraceByItsOwnRules(t *testing.T) {
+	log, dir := writeConversations(t, hitsByChance), filepath.Join(t.TempDir(), "run")
+	first, _ := simulateOwnFleet(t, Sources{ServerCommand: hidingFleet, Trace: []string{log}, Out: dir})
+	expectScaleOutFinding(t, "the first run", first.Plan().Findings, "repeats its session's history")
+
+	next, _ := simulateOwnFleet(t, Sources{
+		File: filepath.Join(dir, rundir.InfoFile), Trace: []string{"../../examples/agents.jsonl"}, Out: t.TempDir(),
+	})
+
+	expect.Equal(t, "the router", routerModes(next.Plan()), byLoadMode)
 }
 
 func TestToolCallsAreHiddenEvenByAServerThatOnlyLacksTheRoute(t *testing.T) {
@@ -257,7 +271,11 @@ func TestAReplayOfTokenIDsIsPredictedWithAffinity(t *testing.T) {
 }
 
 func TestAnUnknownImageOfLLMDIsACaution(t *testing.T) {
-	for tag, want := range map[string]string{"v0.5.1": "vllm-0.32", "v0.9.0-rc1": "vllm-0.36 with a caution"} {
+	for tag, want := range map[string]string{
+		"v0.5.1":     "vllm-0.32",
+		"v0.9.0-rc1": "vllm-0.32 with a caution",
+		"v9.0.0":     "vllm-0.36 with a caution",
+	} {
 		plan := planOfOwnFleet(t, baseOfOwnFleet(t, "docker run ghcr.io/llm-d/llm-d-cuda:"+tag+" "+plainVLLM))
 
 		hasCaution := plan.Findings.Of(metrics.Caution).Has("deployment_reading")

@@ -184,6 +184,14 @@ func (c *Config) weighHitRate(t trace.Trace, logged float64, mayReread bool, evi
 	return sessions
 }
 
+// dropSessionReading undoes the reading that [Config.weighHitRate] chose for a log.
+func (c *Config) dropSessionReading() {
+	if c.userServers.Prompts.ReadsSessions {
+		c.userServers.Prompts.ReadsSessions = false
+		c.unsetKey(sharingKey)
+	}
+}
+
 // isClearlyHigher reports whether a hit rate exceeds another by more than chance and the simulation's errors explain:
 // by 2 points, and a tenth of the tokens that the other leaves to be computed.
 func isClearlyHigher(hitRate, other float64) bool {

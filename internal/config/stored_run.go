@@ -141,6 +141,9 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 		c.keyTracker.Forget(key)
 		c.resetValue(key)
 	}
+	if len(sources.Trace) > 0 {
+		c.dropSessionReading()
+	}
 	c.restoreSizesBeforePilot(&info)
 	stored.leaves = c.keyTracker.Leaves()
 	return nil

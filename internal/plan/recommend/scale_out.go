@@ -70,7 +70,7 @@ func describeScaleOutStep(ctx context.Context, scope *space.Scope, best *sweep.P
 	}
 
 	servers := human.Join(" ", strings.Join(roles, " and "), "servers")
-	step := fmt.Sprintf("add %s to the %s, which require no key: it %s. Without it, %s are routed by load",
+	step := fmt.Sprintf("add %s to the %s, for which the files show no key: it %s. Without it, %s are routed by load",
 		enableScaleOut.Option, servers, servercmd.ScaleOutEffect, hidden)
 	if trial.Status == study.OK {
 		target := &scope.Lab.Target

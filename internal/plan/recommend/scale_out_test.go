@@ -17,6 +17,7 @@ func TestOnlyServersWithAKeyGetTheFlagForTheirRouter(t *testing.T) {
 		router = "command: [vllm-router, --service-discovery], image: 'vllm/vllm-router:v0.2.0'"
 		secret = ", env: [{name: VLLM_API_KEY, valueFrom: {secretKeyRef: {name: a, key: b}}}]"
 	)
+	oldLLMD := strings.Replace(server, "vllm/vllm-openai:v0.36.0", "llm-d-cuda:v0.7.1", 1)
 
 	for _, c := range []struct {
 		name, server, router string
@@ -26,8 +27,10 @@ func TestOnlyServersWithAKeyGetTheFlagForTheirRouter(t *testing.T) {
 		{name: "no key", server: server + "]", router: router, isByHand: true},
 		{name: "a key", server: server + ", --api-key=k]", router: router, flagsInFile: 1},
 		{name: "a key in a Secret", server: server + "]" + secret, router: router, flagsInFile: 1},
+		{name: "the negated flag", server: server + ", --api-key=k, --no-enable-scale-out]", router: router, flagsInFile: 1},
 		{name: "the flag already", server: server + ", --enable-scale-out]", router: router, flagsInFile: 1},
 		{name: "an old vLLM", server: strings.Replace(server, "0.36", "0.29", 1) + ", --api-key=k]", router: router},
+		{name: "an unknown tag of llm-d", server: oldLLMD + ", --api-key=k], command: [vllm, serve]", router: router},
 		{name: "an old router", server: server + "]", router: strings.Replace(router, "0.2.0", "0.1.16", 1)},
 	} {
 		base, err := config.LoadBase(config.Sources{

@@ -1,7 +1,9 @@
 package servercmd
 
 import (
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/models/arch"
@@ -45,8 +47,23 @@ func ImageVersion(engine, image string) string {
 	return ""
 }
 
-// IsLLMDRelease reports whether an image is a numbered one of llm-d, whose vLLM lags behind the newest.
-func IsLLMDRelease(image string) bool { return llmdImage.MatchString(image) }
+// LikelyLLMDVersion reports whether an image is a numbered one of llm-d. It returns the vLLM of the first known minor
+// release that is not older than the image's, or "" if the image is newer than all.
+func LikelyLLMDVersion(image string) (version string, isRelease bool) {
+	match := llmdImage.FindStringSubmatch(image)
+	if match == nil {
+		return "", false
+	}
+
+	stated, nearest := releases.Parse(match[1]).Ordinal(), math.MaxInt
+	for tag, vllmVersion := range vllmByLLMDTag {
+		known := releases.Parse(tag).Ordinal()
+		if isMinor := strings.Count(tag, ".") == 1; isMinor && stated > 0 && stated <= known && known < nearest {
+			version, nearest = vllmVersion, known
+		}
+	}
+	return version, true
+}
 
 // EarlierMemoryUtilization returns the default GPU memory utilization of an engine version, if it differs from the
 // default of the oldest simulated version. vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.

@@ -42,3 +42,11 @@ func TestOnlyTheImagesOfTheEngineAndOfLLMDGiveAVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnknownTagOfLLMDGetsTheVLLMOfTheNearestRelease(t *testing.T) {
+	for tag, want := range map[string]string{"v0.4.0": "0.15.1", "v0.7.1": "0.19.1", "v0.9.0-rc1": "0.26.0", "v9.0.0": ""} {
+		if got, isRelease := LikelyLLMDVersion("ghcr.io/llm-d/llm-d-cuda:" + tag); got != want || !isRelease {
+			t.Errorf("%s: %q: want %q", tag, got, want)
+		}
+	}
+}

@@ -204,6 +204,8 @@ func (c *Command) storeValue(flag flagSpelling, option, field string, values []s
 
 	value, ok := values[0].Text(), true
 	switch {
+	case flag.harmless && flag.kind == kindToggle && isBoolText(value): // it may be negated
+		value, ok = c.syntax.normalizeValue(flag, value)
 	case flag.harmless, slices.Contains(strings.Fields(flag.neutralValues), value):
 	case (flag.kind == kindObject || name == mediaLimitsFlag) && field != "":
 		name += strings.ReplaceAll(field, "-", "_")
