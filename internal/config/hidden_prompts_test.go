@@ -138,6 +138,7 @@ func TestOnlyAnOldRouterTakesTheFirstOfTiedServers(t *testing.T) {
 	for pin, takesFirst := range map[string]bool{"": false, "==0.1.17": true, "==0.1.18": false} {
 		plan := planOfOwnFleet(t, baseOfOwnFleet(t, "pip install vllm-router"+pin+"; "+hidingFleet))
 		expect.Equal(t, pin, plan.Pools[0].Router.TakesFirstOfTied, takesFirst)
+		expect.Equal(t, pin+", by load", plan.Pools[0].Router.DrawsLeastLoaded, !takesFirst)
 	}
 }
 

@@ -33,3 +33,8 @@ func (r *Router) isVLLMRouterBefore(numbers ...int) bool {
 
 // TakesFirstOfTied is the field of that name in [routing.Settings]. The router may be nil.
 func (r *Router) TakesFirstOfTied() bool { return r.isVLLMRouterBefore(0, 1, 18) }
+
+// DrawsLeastLoaded is the field of that name in [routing.Settings]. The router may be nil.
+func (r *Router) DrawsLeastLoaded() bool {
+	return r != nil && r.program.gateway == routing.VLLMRouter && !r.TakesFirstOfTied()
+}

@@ -28,6 +28,9 @@ func TestVLLMRouterDrawsAmongIdleServersUnlessItIsOld(t *testing.T) {
 	newest.Mode = "cache_aware"
 	old := newest
 	old.TakesFirstOfTied = true
+	byLoad := newest
+	byLoad.Mode = "least_loaded"
+	byLoad.DrawsLeastLoaded = true
 
 	// A uniform draw gives each target 100 requests, with a standard deviation of 8.7.
 	for target, count := range requestsByTarget(newest) {
@@ -35,6 +38,7 @@ func TestVLLMRouterDrawsAmongIdleServersUnlessItIsOld(t *testing.T) {
 			t.Errorf("target %d got %d of %d requests", target, count, numRequests)
 		}
 	}
+	expect.Equal(t, "a router that sees no prompts", requestsByTarget(byLoad), requestsByTarget(newest))
 	expect.Equal(t, "the same seed", requestsByTarget(newest), requestsByTarget(newest))
 	expect.Equal(t, "an old router", requestsByTarget(old), [numTargets]int{numRequests})
 }

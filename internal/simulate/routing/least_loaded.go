@@ -7,7 +7,10 @@ func init() {
 		Mode: "least_loaded",
 		Doc:  "the instance with the fewest requests",
 		Keys: []string{"load_alpha"},
-		New: func(s Settings, _ *arrival.Rand) Placement {
+		New: func(s Settings, rng *arrival.Rand) Placement {
+			if s.DrawsLeastLoaded {
+				return Immediate(&drawnLeastLoaded{pickRandom: randomPicker(rng)}, Views)
+			}
 			return Immediate(LeastLoaded{s.LoadAlpha}, Views)
 		},
 	})
@@ -28,4 +31,25 @@ type LeastLoaded struct {
 // RouteInstance implements [LocalRouter].
 func (p LeastLoaded) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
 	return chooseLowest(r, v, Order{LoadAlpha: p.LoadAlpha}, "fewest_requests")
+}
+
+// drawnLeastLoaded draws among the instances with the fewest requests, as vllm-router does from 0.1.18
+// (pick_least_loaded in policies/cache_aware.rs). So the turns of a session do not meet on the first of an idle fleet.
+type drawnLeastLoaded struct {
+	pickRandom func(targets []int32) int32
+	tied       minTargets // scratch space for one decision
+}
+
+// RouteInstance implements [LocalRouter].
+func (p *drawnLeastLoaded) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
+	p.tied.reset()
+	for i := range Candidates(v) {
+		load := v.Load(i)
+		p.tied.offer(i, float64(load.Waiting+load.Running))
+	}
+	if len(p.tied.targets) == 0 {
+		return Choice{}, noTargetError(r)
+	}
+
+	return Choice{Row: r.Row, Target: p.pickRandom(p.tied.targets), Reason: "fewest_requests"}, nil
 }

@@ -18,6 +18,8 @@ type CacheAwareSettings struct {
 
 	// TakesFirstOfTied is set for a vllm-router before 0.1.18, which takes the first of equally loaded targets.
 	TakesFirstOfTied bool `yaml:"-" json:"-"`
+	// DrawsLeastLoaded is set if least_loaded stands for a later vllm-router, which draws among them.
+	DrawsLeastLoaded bool `yaml:"-" json:"-"`
 }
 
 // LLMDSettings are the keys of `cluster.router:` that llm_d reads. Names and defaults are those of the

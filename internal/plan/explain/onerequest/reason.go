@@ -139,7 +139,7 @@ var instanceReasons = map[string]choiceReason[instanceCandidate]{
 	"fewest_requests": {
 		clause:   "it has the fewest requests, running or waiting",
 		metric:   &requestCount,
-		tieBreak: smallerLoad,
+		tieBreak: smallerLoad + ", unless vllm-router draws one",
 	},
 	"fewest_tokens": {
 		clause: "it has the fewest prompt tokens left to compute, which the log does not list",
