@@ -161,7 +161,11 @@ func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 // fasterOrSlower says how the measured servers differ from the prediction. The prediction includes any speedup in the
 // settings of the fit.
 func fasterOrSlower(c *predict.Correction) string {
-	if c.Factor < cmp.Or(c.Card.Settings.Speedup, 1) {
+	predicted := cmp.Or(c.Card.Settings.Speedup, 1)
+	switch isFaster := c.Factor < predicted; {
+	case isFaster != (c.DecodeFactor < predicted):
+		return "faster or slower"
+	case isFaster:
 		return "faster"
 	}
 	return "slower"

@@ -235,7 +235,7 @@ func (l *Loader) newCorrected(s latency.Settings, d latency.Deployment) (latency
 		s.PromptTokenUs = cmp.Or(s.PromptTokenUs, new(correction.Card.Requests.PromptTokenUs))
 	}
 
-	builtIn, err := l.rooflineOfFit(currentRules, correction.Card, s, d)
+	builtIn, err := l.rooflineOfFit(runRulesOf(correction.Card), correction.Card, s, d)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func TestOnlyAnEarlierFitOfExpandedExpertsKeepsTheTimesOf4Bits(t *testing.T) {
 		"an earlier fit of vLLM": {measured: oneGPU, revision: 2, wantMs: expandedMs},
 		"a new fit":              {measured: oneSGLang, revision: regression.RooflineRevision, wantMs: expandedMs},
 	} {
-		expectWithin(t, name, stepMs(t, correctionOf(t, plain, c.measured, c.revision), oneSGLang, 8), c.wantMs, 0.04)
+		expectWithin(t, name, stepMs(t, correctionOf(t, plain, c.measured, c.revision), oneSGLang, 8), c.wantMs, 0.02)
 	}
 }
 

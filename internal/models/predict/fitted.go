@@ -146,7 +146,7 @@ func (l *Loader) modelOfFit(f *Fit) (latency.Model, error) {
 			FrontEnd: card.Front,
 		}, nil
 	case fitsRooflineGroups(card):
-		fitted, err := l.rooflineOfFit(currentRules, card, f.settings, *card.Deployment)
+		fitted, err := l.rooflineOfFit(runRulesOf(card), card, f.settings, *card.Deployment)
 		if err != nil {
 			return nil, err
 		}

@@ -103,10 +103,10 @@ func (t *referenceTimer) meanError(scales roofline.Scales) (mean float64) {
 // speedOf returns what some scales do to the reference passes.
 func (t *referenceTimer) speedOf(scales roofline.Scales) Speed {
 	if factor := scales[roofline.FixedScale]; scales == roofline.Unscaled.Times(factor) {
-		return Speed{Factor: factor, Terms: NoTerms}
+		return speedOfFactor(factor)
 	}
 
-	var total, lightest, beyondInDecodes, beyondInPrompts timeRatio
+	var total, decodes, lightest, beyondInDecodes, beyondInPrompts timeRatio
 	for i := range t.passes {
 		ofPass, ofLightest := ratioOf(&t.passes[i], scales), ratioOf(t.passes[i].lightest(), scales)
 		total.add(ofPass, 1)
@@ -115,6 +115,8 @@ func (t *referenceTimer) speedOf(scales roofline.Scales) Speed {
 		beyond := &beyondInDecodes
 		if t.references[i].HasPrompts() {
 			beyond = &beyondInPrompts
+		} else {
+			decodes.add(ofPass, 1)
 		}
 		beyond.add(ofPass, 1)
 		beyond.add(ofLightest, -1)
@@ -126,7 +128,7 @@ func (t *referenceTimer) speedOf(scales roofline.Scales) Speed {
 		Decodes: beyondInDecodes.valueOr(scales[roofline.Batch64Scale]),
 		Prompts: beyondInPrompts.valueOr(scales[roofline.Prefill1024Scale]),
 	}
-	return Speed{Factor: factor, Terms: terms.Times(1 / factor)}
+	return Speed{Factor: factor, DecodeFactor: decodes.valueOr(factor), Terms: terms.Times(1 / factor)}
 }
 
 // timeRatio is a sum of corrected times, over that of the built-in ones.

@@ -1,6 +1,8 @@
 package predict
 
 import (
+	"slices"
+
 	"github.com/reprise-sim/reprise/internal/base/leastsquares"
 	"github.com/reprise-sim/reprise/internal/base/portablemath"
 	"github.com/reprise-sim/reprise/internal/models/roofline"
@@ -10,6 +12,7 @@ import (
 // take their stored times. A scale that no such pass shows changes as its neighbours do.
 func (t *referenceTimer) restoringScales(stored roofline.Scales) roofline.Scales {
 	const timeStdDev, maxChange = 0.01, 7 // of logarithms
+	const followerSpread = 0.35           // a new version changes the shape of a curve less than servers differ in it
 
 	scalesAt := func(point []float64) roofline.Scales {
 		scales := stored
@@ -18,16 +21,12 @@ func (t *referenceTimer) restoringScales(stored roofline.Scales) roofline.Scales
 		}
 		return scales
 	}
+	isLongTailed := false
 	timeResidual := func(ms, storedMs float64) leastsquares.Residual {
-		return leastsquares.Residual{Value: portablemath.Ln(ms/storedMs) / timeStdDev}
+		return leastsquares.Residual{Value: portablemath.Ln(ms/storedMs) / timeStdDev, LongTailed: isLongTailed}
 	}
 
-	problem := leastsquares.Problem{MinNoise: 1, MaxNoise: 1}
-	for range roofline.NumScales {
-		problem.Parameters = append(problem.Parameters,
-			leastsquares.Parameter{Low: -maxChange, High: maxChange, Nudge: 0.01, MaxStep: 1})
-	}
-
+	problem := leastsquares.Problem{MinNoise: 1, MaxNoise: 1, Parameters: make([]leastsquares.Parameter, roofline.NumScales)}
 	problem.Residuals = func(point []float64) ([]leastsquares.Residual, error) {
 		residuals, scales := ScalePriors(point), scalesAt(point)
 		for i, reference := range t.references {
@@ -42,6 +41,15 @@ func (t *referenceTimer) restoringScales(stored roofline.Scales) roofline.Scales
 		return residuals, nil
 	}
 
+	// The leading scales come first, because they cannot bend a curve. A pass that stays far off then counts little.
+	free := leastsquares.Parameter{Low: -maxChange, High: maxChange, Nudge: 0.01, MaxStep: 1}
+	for _, scale := range LeadingScales {
+		problem.Parameters[scale] = free
+	}
 	point, _ := problem.Solve(make([]float64, roofline.NumScales)) // the residuals cannot fail
+
+	isLongTailed = true
+	problem.Parameters = slices.Repeat([]leastsquares.Parameter{free}, int(roofline.NumScales))
+	point, _ = problem.Solve(point)
 	return scalesAt(point)
 }

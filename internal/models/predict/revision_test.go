@@ -95,7 +95,7 @@ func TestOnlyAnEarlierFitKeepsTheEarlierExperts(t *testing.T) {
 			card.Revision = revision
 			writeCard(t, corrected.Path, &card)
 
-			expectWithin(t, gpu, stepMs(t, corrected, oneGPU, 8), wantMs, 0.04)
+			expectWithin(t, gpu, stepMs(t, corrected, oneGPU, 8), wantMs, 0.02)
 		}
 	}
 }

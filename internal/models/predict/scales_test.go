@@ -40,6 +40,7 @@ func TestTheFactorIsTheCorrectedTimeOfTheReferencePassesOverTheBuiltInOne(t *tes
 	wantFactor := totalMs(t, s, card.References) / totalMs(t, builtIn, card.References)
 	expectWithin(t, "the stored factor", card.Weights[0], wantFactor, 1e-6)
 	expectWithin(t, "the factor of a run", f.Factor, wantFactor, 1e-6)
+	expectWithin(t, "that of decodes", f.DecodeFactor, totalMs(t, s, decodeReferences)/totalMs(t, builtIn, decodeReferences), 1e-6)
 	expect.Equal(t, "rescaling", f.Rescaled, nil)
 
 	// The lightest pass has a little attention, and mixed passes have that of decodes.
@@ -81,20 +82,39 @@ func TestThreeTermsKeepTheirMeaning(t *testing.T) {
 	expect.Equal(t, "the built-in times have changed", new(Loader).FitOf(s).Rescaled, nil)
 }
 
-func TestAnEarlierFitKeepsTheTimeOfPaddingThatReadExperts(t *testing.T) {
+func TestOnlyAnEarlierFitKeepsTheTimeOfPaddingThatReadExperts(t *testing.T) {
 	moe, server := onHardware("h200-sxm", "qwen3-30b-a3b"), oneGPU
 	server.Rules = "vllm-0.36"
-	corrected := correctionOf(t, moe, server, regression.RooflineRevision)
+	earlierMs, todaysMs := stepMsBy(t, setupRules{paddingReadsExperts: true}, moe, server, 10), stepMs(t, moe, server, 10)
 
-	var earlierMs, builtInMs, correctedMs float64
-	for requests := int64(5); requests <= 16; requests++ {
-		earlierMs += stepMsBy(t, setupRules{paddingReadsExperts: true}, moe, server, requests)
-		builtInMs += stepMs(t, moe, server, requests)
-		correctedMs += stepMs(t, corrected, server, requests)
+	expect.Equal(t, "today's step is over a tenth shorter", todaysMs < 0.9*earlierMs, true)
+	for revision, wantMs := range map[int]float64{3: earlierMs, regression.RooflineRevision: todaysMs} {
+		expect.Near(t, revision, stepMs(t, correctionOf(t, moe, server, revision), server, 10), wantMs)
 	}
+}
 
-	expect.Equal(t, "today's steps are over 4 % shorter", builtInMs < 0.96*earlierMs, true)
-	expectWithin(t, "with the fit", correctedMs, earlierMs, 0.05)
+func TestOneOddReferencePassLeavesTheCurveRising(t *testing.T) {
+	moe := onHardware("h200-sxm", "qwen3-30b-a3b")
+	corrected := correctionOf(t, moe, oneGPU, regression.RooflineRevision)
+	card := new(Loader).CorrectionOf(corrected)
+	var references []regression.ReferencePass
+	for _, decodes := range []int64{1, 1, 1, 1, 10, 32, 32, 32} {
+		references = append(references, regression.ReferencePass{Decodes: decodes, Context: 640 * decodes, Tokens: decodes})
+	}
+	_, err := new(Loader).StoreReferences(card, append(references, promptReferences...))
+	expect.NoError(t, err)
+
+	card.References[4].Ms *= 1.2
+	writeCard(t, corrected.Path, card)
+
+	smallerMs := 0.0
+	for _, requests := range []int64{1, 16, 32, 48, 64, 256} {
+		ms := stepMs(t, corrected, oneGPU, requests)
+
+		expectWithin(t, requests, ms, stepMs(t, moe, oneGPU, requests), 0.15)
+		expect.Equal(t, requests, ms > smallerMs, true)
+		smallerMs = ms
+	}
 }
 
 func TestAFollowerChangesWithTheScaleThatItFollows(t *testing.T) {

@@ -6,7 +6,14 @@ import "fmt"
 type Speed struct {
 	// Factor is the corrected time of those passes, divided by their built-in time.
 	Factor float64
-	Terms  Terms // multiply Factor
+	// DecodeFactor is the same for the passes without prompts, which have little of that time.
+	DecodeFactor float64
+	Terms        Terms // multiply Factor
+}
+
+// speedOfFactor returns the speed of a fit that has only a factor.
+func speedOfFactor(factor float64) Speed {
+	return Speed{Factor: factor, DecodeFactor: factor, Terms: NoTerms}
 }
 
 // Terms are ratios of corrected to built-in times.

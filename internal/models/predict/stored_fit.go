@@ -66,12 +66,12 @@ func (l *Loader) loadFit(s latency.Settings) (*Fit, error) {
 // asStored returns the fit of a card whose weights are taken to be relative to today's built-in times.
 func asStored(card *regression.Card, file string, measured latency.Settings) *Fit {
 	f := &Fit{Card: card, File: file, Server: card.Server, settings: measured}
-	f.Scales, f.Speed = roofline.Unscaled, Speed{Factor: 1, Terms: NoTerms}
+	f.Scales, f.Speed = roofline.Unscaled, speedOfFactor(1)
 	if card.Base != regression.BaseFactor {
 		return f
 	}
 
-	f.Factor = card.Weights[0]
+	f.Speed = speedOfFactor(card.Weights[0])
 	if hasThreeTerms(card) {
 		f.Terms = threeTermsOf(card)
 		f.Scales = roofline.FlatScales(f.Terms.Base, f.Terms.Decodes, f.Terms.Prompts)

@@ -9,13 +9,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/roofline"
 )
 
-// This file alone knows what the fits of earlier versions meant. Their rules time only reference passes, and no run.
+// This file alone knows what the fits of earlier versions meant. Their rules time reference passes. Only that of
+// [runRulesOf] also times runs.
 
 // The revisions of the roofline with which a rule changed.
 const (
 	partialSequenceTimeSince = 1 // Reprise 0.10.0
 	gddrExpertTimesSince     = 2 // 0.17.0
 	expansionAndBridgesSince = 3 // 0.18.0
+	maskedPaddingSince       = 4 // 0.21.0
 )
 
 // upgradeCard relates a card to the built-in times of this version. measured holds the settings of its server.
@@ -42,15 +44,22 @@ func (l *Loader) upgradeCard(card *regression.Card, file string, measured latenc
 	return f
 }
 
-// rulesOfRevision returns the rules of a fit without reference passes. This list is closed: a new rule for pass times
-// must be turned off here, whatever the revision.
+// runRulesOf returns the rules of a run with a fit. The weights of an earlier fit are relative to padding that reads experts.
+// No scale can restore that time: it jumps at each size of CUDA graph, and with data parallelism it depends on the other
+// ranks' passes, which a reference pass does not hold.
+func runRulesOf(card *regression.Card) setupRules {
+	return setupRules{paddingReadsExperts: card.Revision < maskedPaddingSince}
+}
+
+// rulesOfRevision returns the rules of a fit without reference passes. A new rule for pass times must be turned off here,
+// whatever the revision.
 func rulesOfRevision(revision int) setupRules {
 	return setupRules{
 		wholeSequenceTime:      revision < partialSequenceTimeSince,
 		borrowsExpertTimes:     revision < gddrExpertTimesSince,
 		keepsCheckpointFormats: revision < expansionAndBridgesSince,
 		ignoresBridges:         revision < expansionAndBridgesSince,
-		paddingReadsExperts:    true,
+		paddingReadsExperts:    revision < maskedPaddingSince,
 	}
 }
 
@@ -74,10 +83,10 @@ func (l *Loader) makeReferences(f *Fit, servers MeasuredServers) (references []r
 	return references, nil
 }
 
-// usualPasses returns passes of all sizes. A benchmark's batch is mostly a power of two, or a little less and then padded.
+// usualPasses returns passes of all sizes.
 func usualPasses() (passes []regression.ReferencePass) {
 	const context, deepContext = 1000, 8000
-	for _, decodes := range []int64{1, 2, 4, 7, 8, 14, 16, 28, 32, 60, 64, 128, 256} {
+	for _, decodes := range []int64{1, 2, 4, 8, 16, 32, 64, 128, 256} {
 		passes = append(passes, regression.ReferencePass{Decodes: decodes, Context: decodes * context, Tokens: decodes})
 	}
 	passes = append(passes, regression.ReferencePass{Decodes: 16, Context: 16 * deepContext, Tokens: 16})

@@ -20,9 +20,9 @@ const (
 	CardVersion = 2
 )
 
-// RooflineRevision is the [Card.Revision] of a new file. It is never raised, because [Card.References] carry a fit over
-// any change of the built-in times.
-const RooflineRevision = 3
+// RooflineRevision is the [Card.Revision] of a new file. [Card.References] carry a fit over a change of the built-in
+// times, so it is raised only for a change that they cannot show.
+const RooflineRevision = 4
 
 // Card is the file format of a fitted model: its weights, data source and errors.
 type Card struct {
@@ -30,7 +30,7 @@ type Card struct {
 	Version int    `json:"version"`
 	// Base names the features that the weights apply to: "sums" of a pass, "roofline", or [BaseFactor].
 	Base string `json:"base"`
-	// Revision is the revision of the roofline that the weights of a file without References are relative to.
+	// Revision is the revision of the roofline that the weights are relative to.
 	Revision int `json:"roofline_revision,omitempty"`
 	// Settings and Deployment configure a roofline base.
 	Settings   *latency.Settings   `json:"settings,omitempty"`

@@ -187,8 +187,8 @@ func TestOnlyKnownVersionsAndRevisionsAreRead(t *testing.T) {
 		`"version":2,"roofline_revision":1`:  "",
 		`"version":0`:                        "version 0",
 		`"version":3`:                        "version 3",
-		`"version":2,"roofline_revision":4`:  "roofline_revision must be from 0 to 3, but is 4",
-		`"version":2,"roofline_revision":-1`: "roofline_revision must be from 0 to 3, but is -1",
+		`"version":2,"roofline_revision":5`:  "roofline_revision must be from 0 to 4, but is 5",
+		`"version":2,"roofline_revision":-1`: "roofline_revision must be from 0 to 4, but is -1",
 	} {
 		_, err := ReadCard("a.json", []byte(`{"schema":"reprise.latency","parts":["a"],"weights":[1],`+fields+`}`))
 		expect.Says(t, fields, err, refusal)

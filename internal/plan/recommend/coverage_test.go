@@ -16,7 +16,7 @@ import (
 // cardOf writes a fitted model that was measured on Llama 3.1 8B with two H100s, and returns the settings that use it.
 func cardOf(t *testing.T, base, weights string) []string {
 	path := filepath.Join(t.TempDir(), "fit.json")
-	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 1, "base": %q, "parts": ["passes", "base", "decodes", "prompts"], "weights": [%s],
+	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 2, "roofline_revision": 3, "base": %q, "parts": ["passes", "base", "decodes", "prompts"], "weights": [%s],
 		"settings": {"gpu": "h100-sxm", "model_name": "llama-3.1-8b"}, "deployment": {"Backend": "vllm", "TensorParallel": 2, "DataParallel": 1}}`, base, weights)
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 	return []string{"latency.model=fitted", "latency.path=" + path}

@@ -199,7 +199,9 @@ func marginOfDoubt(correction *predict.Correction) study.DoubtedFit {
 	}
 
 	const tolerance = 1e-9 // keeps a whole percentage from being rounded up
-	toUncorrected := max(0, (1+study.DefaultMargin)/correction.Factor-1)
+
+	// Slow prompts must not hide that the decodes are doubtfully quick.
+	toUncorrected := max(0, (1+study.DefaultMargin)/min(correction.Factor, correction.DecodeFactor)-1)
 	misfit := correction.Card.Requests.TPOTMisfit()
 	percent := float64(100 * max(toUncorrected, misfit))
 	return study.DoubtedFit{

@@ -28,7 +28,9 @@ type runIndex struct {
 	Uncounted bool        `json:"instances_uncounted,omitempty"`
 	Batch     burstResult `json:"batch,omitzero"`
 	// RefusedClients is the number of clients from which loads are left out, because requests failed. It may be 0.
-	RefusedClients int        `json:"refused_clients,omitempty"`
+	RefusedClients int `json:"refused_clients,omitempty"`
+	// GuessedContext replaces the context that the server does not report, once longer requests have failed. It may be 0.
+	GuessedContext int        `json:"guessed_context,omitempty"`
 	Planned        int        `json:"planned_loads,omitempty"` // see [runIndex.numPlanned]
 	Runs           []savedRun `json:"runs"`
 }

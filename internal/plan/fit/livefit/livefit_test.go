@@ -547,6 +547,41 @@ func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 	})
 }
 
+func TestAContextThatTheServerHidesIsStatedOrFoundOut(t *testing.T) {
+	slow.Skip(t)
+	for stated, wantsFailures := range map[string]bool{"engine.max_model_len=8192": false, "seed=1": true} {
+		synctest.Test(t, func(t *testing.T) {
+			server := http.NewServeMux()
+			server.Handle("/", simulatedServer(t, gpuSetting, modelSetting, "engine.max_model_len=8192"))
+			server.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
+				io.WriteString(w, `{"data":[{"id":"llama-3.1-8b"}]}`)
+			})
+			s := newSite(t, server)
+			s.peak = 2
+
+			o := s.mustFit(gpuSetting, stated)
+
+			expectWithin(t, stated+": factor", o.Speed.Factor, 1, 0.03)
+			expect.Equal(t, stated+": failures", strings.Contains(fmt.Sprint(s.said), "requests failed"), wantsFailures)
+			expect.Equal(t, stated+": note", o.Findings.Has("unmeasured"), wantsFailures)
+		})
+	}
+}
+
+func TestRunsOfOtherLoadsAreReplacedWithAWord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulatedServer(t, smallServer...))
+		for _, s.peak = range []int{1, 2} {
+			s.said = nil
+
+			_, err := s.runProbe(t.Context(), smallServer...)
+
+			expect.NoError(t, err)
+			expect.Equal(t, s.peak, strings.Contains(fmt.Sprint(s.said), "will be replaced, because"), s.peak == 2)
+		}
+	})
+}
+
 func TestAFitOfLlamaCppIsInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := http.NewServeMux()

@@ -5,6 +5,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/plan/fit"
 	"github.com/reprise-sim/reprise/internal/trace"
 	"github.com/reprise-sim/reprise/internal/workload"
@@ -45,8 +46,11 @@ const lengthSpread = 0.3
 func (l Load) variesLengths() bool { return l.Kind == closedLoop || l.Kind == openLoop }
 
 // showsTTFT is false for a burst of short prompts, whose TTFT is mostly the time that the client and the server's front
-// end take for so many requests.
-func (l Load) showsTTFT() bool { return l.Kind != burst || l.Input > shortInputTokens }
+// end take for so many requests. It is also false for a stream, whose TTFT jumps with the phase between its equal gaps and
+// the passes.
+func (l Load) showsTTFT() bool {
+	return l.Kind != stream && (l.Kind != burst || l.Input > shortInputTokens)
+}
 
 // replayIn returns the run of a load in the folder of a measurement.
 func (l Load) replayIn(dir string) fit.Replay {
@@ -60,7 +64,7 @@ func (l Load) replayIn(dir string) fit.Replay {
 // Pace says how many requests a load sends at a time or in a second.
 func (l Load) Pace() string {
 	if l.Rate > 0 {
-		return fmt.Sprintf("%g a second", l.Rate)
+		return "up to " + human.Short(l.Rate) + " a second"
 	}
 	return fmt.Sprintf("%d at a time", l.Clients)
 }

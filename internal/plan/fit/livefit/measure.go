@@ -98,7 +98,7 @@ func (p *Probe) replan(ctx context.Context, bursts burstResult) (err error) {
 		return err
 	}
 
-	p.Loads, err = planLoads(ctx, p.plan, p.Server.Context, p.peakClients)
+	p.Loads, err = planLoads(ctx, p.plan, cmp.Or(p.Server.Context, p.index.GuessedContext), p.peakClients)
 	if err != nil {
 		return err
 	}
@@ -218,23 +218,35 @@ func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load,
 		}
 	}
 
-	for _, load := range missing {
-		if !slices.Contains(p.Loads, load) { // a smaller load was refused
-			continue
-		}
-		err := p.replayAndSave(ctx, status, load, opts)
+	for len(missing) > 0 {
+		load := missing[0]
+		missing = missing[1:]
 
-		// A gateway may allow fewer open requests than the engine does. The heavy load's clients are enough for a fit.
-		if errors.Is(err, errRequestsFailed) && load.Clients > heavyOf(p.Loads).Clients {
-			opts.Say(usererr.Of(err).Statement() + "; that load is left out")
-			p.index.RefusedClients = load.Clients
-			_, err = p.updatePlan(ctx, opts)
+		err := p.replayAndSave(ctx, status, load, opts)
+		if errors.Is(err, errRequestsFailed) && p.avoidLoadsLike(load) {
+			opts.Say(usererr.Of(err).Statement() + ", so the measurement goes on with smaller loads")
+			missing, err = p.updatePlan(ctx, opts)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// avoidLoadsLike lowers the limits of the plan below a load in which requests have failed. A gateway may allow fewer open
+// requests than the engine does, and may hide the context. It returns false if the load is of a size that every fit needs.
+func (p *Probe) avoidLoadsLike(load Load) bool {
+	const minGuessedContext = 2000
+	switch tokens := load.Input + load.Output; {
+	case load.Clients > heavyOf(p.Loads).Clients:
+		p.index.RefusedClients = load.Clients
+	case p.Server.Context == 0 && tokens/2 >= minGuessedContext:
+		p.index.GuessedContext = tokens / 2
+	default:
+		return false
+	}
+	return true
 }
 
 // replayAndSave replays a load into its own folder, and adds the run to the index, in the order of p.Loads.
@@ -262,6 +274,10 @@ func (p *Probe) updatePlan(ctx context.Context, opts Options) (missing []Load, e
 		return nil, err
 	}
 	p.index.Planned = len(p.Loads)
+	isUnplanned := func(r savedRun) bool { return !slices.Contains(p.Loads, r.Load) }
+	if p.printedLoads == nil && slices.ContainsFunc(p.index.Runs, isUnplanned) {
+		opts.Say("runs in " + p.dir + " will be replaced, because they are of other loads")
+	}
 	p.dropUnusableRuns(opts)
 
 	for _, load := range p.Loads {
@@ -278,6 +294,12 @@ func (p *Probe) updatePlan(ctx context.Context, opts Options) (missing []Load, e
 		if !slices.Contains(p.printedLoads, load) {
 			opts.Say(fmt.Sprintf("  %-10s %s of %d + %d tokens, %s: %s",
 				load.Name, human.Counted(load.Requests, "request"), load.Input, load.Output, load.Pace(), state))
+		}
+	}
+
+	for _, printed := range p.printedLoads {
+		if !slices.ContainsFunc(p.Loads, func(load Load) bool { return load.Name == printed.Name }) {
+			opts.Say(fmt.Sprintf("  %-10s is left out", printed.Name))
 		}
 	}
 
@@ -417,6 +439,11 @@ func (p *Probe) measurementFindings() metrics.Findings {
 	if p.index.RefusedClients > 0 {
 		findings.AddAtMost(metrics.Note, "unmeasured", "Requests failed with up to %d at a time, so no batch that large was measured.",
 			p.index.RefusedClients)
+	}
+
+	if p.index.GuessedContext > 0 {
+		findings.AddAtMost(metrics.Note, "unmeasured", "Longer requests failed, so none of over %s tokens was measured.",
+			human.Count(float64(p.index.GuessedContext)))
 	}
 
 	var disturbedLoads []string
