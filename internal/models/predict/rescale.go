@@ -12,7 +12,6 @@ import (
 // take their stored times. A scale that no such pass shows changes as its neighbours do.
 func (t *referenceTimer) restoringScales(stored roofline.Scales) roofline.Scales {
 	const timeStdDev, maxChange = 0.01, 7 // of logarithms
-	const followerSpread = 0.35           // a new version changes the shape of a curve less than servers differ in it
 
 	scalesAt := func(point []float64) roofline.Scales {
 		scales := stored
