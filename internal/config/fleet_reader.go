@@ -410,14 +410,11 @@ func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
 			r.addSetting(poolIndex, router.Start(), s)
 			if s.Key == servercmd.RouterKey {
 				r.noteRouter(s.Value)
+				r.noteReach(serverPool, s.Value)
 			}
 		}
 
 		r.record.Unmodelled = append(r.record.Unmodelled, translation.Unmodelled...)
-		if flag := router.RanksFlag(serverPool.Command().Ranks()); flag != "" {
-			r.addNote("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.",
-				router.Name(), flag)
-		}
 	case r.finalConfig.keyTracker.Mentions(servercmd.RouterKey):
 	case serverPool.Command().BalancesRanks() && r.finalConfig.Engine.Backend == "vllm":
 		for _, s := range serverPool.Command().Balancer(enginesPerServer) {

@@ -1,9 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/metrics"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/simulate/fleet"
 )
@@ -29,6 +32,27 @@ func (r *fleetReader) noteRouter(mode string) {
 			replicas, router.Name())
 	case replicas > 1:
 		r.addRoutineNote(noteKey, oneRouter, replicas, router.Name())
+	}
+}
+
+// noteReach adds a note if the fleet's own router cannot apply its mode to all that the run lets it choose among.
+func (r *fleetReader) noteReach(serverPool *servercmd.Pool, mode string) {
+	router, command := r.fleet.Router, serverPool.Command()
+	engine := releases.Engine{
+		Version: cmp.Or(command.Version, r.config.userServers.Version),
+		Rules:   r.finalConfig.Engine.Rules,
+	}
+
+	pool := router.SGLangPool(serverPool.Role, command, engine)
+	if shortfall := pool.Shortfall(mode); shortfall != "" {
+		r.addNote(textIf(!r.isOverridden(servercmd.RouterKey), servercmd.RouterKey),
+			"The run follows your router's policy, but %s%s.",
+			shortfall, advice.On(servercmd.RouterKey, "compare with --router %s", pool.RealMode(mode)).Tail())
+	}
+
+	if flag := router.RanksFlag(command.Ranks()); flag != "" && !pool.HidesRanks() {
+		r.addNote("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.",
+			router.Name(), flag)
 	}
 }
 

@@ -99,6 +99,7 @@ type scriptWriter struct {
 	poolCommands      []*servercmd.Line
 	standaloneCommand *servercmd.Line // the command line of the first pool, without its role
 	routerCommands    []string        // one for each bucket, or ""
+	awaitedServers    []string        // the URLs that must answer before the routers start
 	keepsUserRouter   bool
 	fleetNotes        []string
 	instances         []instance
@@ -294,6 +295,7 @@ func (w *scriptWriter) buildRouters() {
 					Line:     w.poolCommands[i],
 					Settings: p.Router,
 					Ranks:    p.Engine.DPSize,
+					Release:  Release(p, w.Pools[i].Own.Command),
 					Servers:  w.instanceURLs(i),
 				})
 			}
@@ -305,6 +307,12 @@ func (w *scriptWriter) buildRouters() {
 		w.Script.SessionHeader = cmp.Or(w.Script.SessionHeader, line.SessionHeader)
 		w.addMissing(line.Missing...)
 		w.enableScaleOut(bucket, line.Gateway)
+		if line.Gateway == routing.VLLMRouter {
+			for _, route := range routes {
+				w.awaitedServers = append(w.awaitedServers, route.Servers...)
+			}
+		}
+
 		if line.Summary != "" && !slices.Contains(summaries, line.Summary) {
 			summaries = append(summaries, line.Summary)
 		}

@@ -12,18 +12,22 @@ import (
 )
 
 // HiddenPrompts returns the prompts that a pool's simulated router would not see on real servers without
-// [servercmd.ScaleOutFlag]. userCommand may be nil. The version of its image decides before that of the rules, which also
-// stand for older releases.
+// [servercmd.ScaleOutFlag]. userCommand may be nil.
 func HiddenPrompts(pool *simulate.Pool, userCommand *servercmd.Command) servercmd.HiddenPrompts {
 	if pool.Engine.Backend != "vllm" || !fleetcmd.AsksForTokens(pool.Router) {
 		return servercmd.HidesNone
 	}
+	return servercmd.HiddenWithoutScaleOut(Release(pool, userCommand))
+}
 
+// Release returns the release on which a script starts a pool. userCommand may be nil. The version of its image decides
+// before that of the rules, which also stand for older releases.
+func Release(pool *simulate.Pool, userCommand *servercmd.Command) releases.Engine {
 	engine := releases.Engine{Version: pool.Facts.Version, Rules: pool.Engine.Rules}
-	if userCommand != nil && userCommand.Engine() == "vllm" {
+	if userCommand != nil && userCommand.Engine() == pool.Engine.Backend {
 		engine.Version = cmp.Or(userCommand.Version, engine.Version)
 	}
-	return servercmd.HiddenWithoutScaleOut(engine)
+	return engine
 }
 
 // enableScaleOut lets the router of a bucket see the prompts, as it does in the simulation. gateway is its program.

@@ -73,6 +73,15 @@ stop() {
 	wait
 	exit "$1"
 }
+# supervise: waits a second. If one process has ended, it ends the others.
+supervise() {
+	sleep 1
+	for pid in $pids; do
+		kill -0 "$pid" 2>/dev/null && continue
+		wait "$pid"
+		stop $?
+	done
+}
 trap 'stop 129' HUP
 trap 'stop 130' INT
 trap 'stop 143' TERM
@@ -80,21 +89,28 @@ trap 'stop 143' TERM
 `
 }
 
+// awaitFunction is the shell code that holds a router back. vllm-router 0.2.0 reports ready once its first server is
+// healthy, and then fails requests on the others (wait_for_healthy_workers in routers/http/router.rs). That router needs
+// Python, whereas curl may be missing. The probe sends nothing secret, so it takes any certificate.
+const awaitFunction = `# await URL...: waits until these servers have started.
+await() {
+	for url; do
+		echo "$0: waiting for $url" >&2
+		while python3 -I -S -c "$probe" "$url/health" 2>/dev/null; [ $? = 1 ]; do supervise; done
+	done
+}
+probe='import ssl, sys, urllib.request as r
+r.build_opener(r.ProxyHandler({}), r.HTTPSHandler(context=ssl._create_unverified_context())).open(sys.argv[1], timeout=5)'
+
+`
+
 // argumentGuard is the shell code that rejects extra arguments.
 // The script takes at most two, and the second is a node's number.
 const argumentGuard = `case "$#:${2-}" in [012]:|2:[0-9]*) ;; *) echo "$0: takes no flags: add them to the server's command in this script" >&2; exit 2 ;; esac`
 
 // supervisionLoop is the end of a multi-process script.
 const supervisionLoop = `
-# When one process ends, end the others.
-while :; do
-	sleep 1
-	for pid in $pids; do
-		kill -0 "$pid" 2>/dev/null && continue
-		wait "$pid"
-		stop $?
-	done
-done
+while :; do supervise; done
 `
 
 func (w *scriptWriter) renderScript() []byte {
@@ -125,7 +141,12 @@ func (w *scriptWriter) renderScript() []byte {
 	if w.leavesLoopback() {
 		withoutHost = ":?set it to an address that the other nodes can reach, because your own server listens only on loopback"
 	}
-	return []byte(buf.String() + shellFunctions(withoutHost) + commands + supervisionLoop)
+
+	functions := shellFunctions(withoutHost)
+	if w.awaitedServers != nil {
+		functions += awaitFunction
+	}
+	return []byte(buf.String() + functions + commands + supervisionLoop)
 }
 
 // leavesLoopback reports whether the fleet spans several nodes, although a user's server listens only on loopback.
@@ -345,6 +366,10 @@ func (w *scriptWriter) placeOf(in instance, rank int) servercmd.Place {
 }
 
 func (w *scriptWriter) writeRouters(buf *scriptBuffer) {
+	if w.awaitedServers != nil {
+		buf.writeLine("await %s", strings.Join(w.awaitedServers, " "))
+	}
+
 	for bucket, command := range w.routerCommands {
 		shifted := func(name string) string {
 			if bucket == 0 {

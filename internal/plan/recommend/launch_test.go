@@ -123,6 +123,13 @@ func drawFleet(t *rapid.T) sizedQuestion {
 	}
 
 	modes := []string{"round_robin", "random", "power_of_two", "least_loaded", "cache_aware", "session_affinity"}
+	switch { // the modes that sglang-router follows
+	case engine == "sglang" && dp > 1:
+		modes = []string{"random", "random", "random"}
+	case engine == "sglang":
+		modes[2] = "random"
+	}
+
 	mode := rapid.SampledFrom(modes).Draw(t, "router")
 	a.set = append(a.set, tunable.Router+"="+mode)
 	if mode == "cache_aware" {
@@ -203,7 +210,7 @@ func TestWrittenScripts(t *testing.T) {
 			questionArgs{set: []string{experts, tunable.DataParallel + "=16", "cluster={prefill: {}, decode: {}}", tunable.Router + "=session_affinity"}},
 			[]int{1, 1},
 		},
-		"sglang": {questionArgs{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=cache_aware"},
+		"sglang": {questionArgs{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=round_robin"},
 			command: `python3 -m sglang.launch_server --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key=PLANTED
 				--enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr node0:5000`}, []int{1}},
 		"sglang-pools": {questionArgs{set: []string{"latency={gpu: h100-sxm, model_name: Qwen/Qwen3-8B}", "engine.backend=sglang",

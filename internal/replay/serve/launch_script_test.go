@@ -163,7 +163,8 @@ func TestTheRoutersParseTheirLinesInLaunchScripts(t *testing.T) {
 		"vllm":        "exec sleep 600",
 		"sglang":      "exec sleep 600",
 		"vllm-router": fmt.Sprintf(parse, "vllm_router"),
-		"python3":     "shift 2\n" + fmt.Sprintf(parse, "sglang_router"),
+		"python3": "[ \"$1\" = -m ] || exit 0\nshift 2\n" + // every server counts as started
+			fmt.Sprintf(parse, "sglang_router"),
 	})
 
 	for name, nodes := range map[string]string{"vllm": "a b", "vllm-pools": "a b c d", "sglang": "a,b", "sglang-pools": ""} {

@@ -161,7 +161,7 @@ func (c *textConversation) send(router, key string, next turn) error {
 // workerTap stands between a router and its workers, and notes which worker gets each turn. It demands the API key
 // below /v1, as the real engines do and reprise serve does not.
 type workerTap struct {
-	// isOpen is set once all workers have started. vllm-router is ready after the first, and fails requests on the others.
+	// isOpen is set once all workers have started, because SGLang's routers are ready after the first.
 	isOpen atomic.Bool
 
 	mutex        sync.Mutex

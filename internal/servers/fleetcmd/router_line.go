@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lazyregexp"
 	"github.com/reprise-sim/reprise/internal/base/text/quantity"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/simulate/routing"
 )
@@ -34,6 +35,8 @@ const (
 	cacheAware      = "cache_aware"
 	leastLoaded     = "least_loaded"
 	sessionAffinity = "session_affinity"
+	roundRobin      = "round_robin"
+	random          = "random"
 )
 
 // LoadPolicy is the mode that replaces least_loaded if two pools' thresholds conflict; see [ThresholdsConflict].
@@ -78,6 +81,7 @@ type Route struct {
 	*servercmd.Line
 	Settings routing.Settings
 	Ranks    int // data-parallel ranks of each server
+	Release  releases.Engine
 
 	// Servers holds the URLs as words of the script. The URL of an SGLang prefill server is
 	// followed by its bootstrap port.
@@ -131,6 +135,10 @@ func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *R
 
 	gateway := line.chooseGateway(routes, userRouter)
 	line.Gateway = gateway
+	for i := range routes {
+		line.limitToSGLang(gateway, &routes[i])
+	}
+
 	program := gatewayProgram(gateway)
 	line.KeepsOwn = userRouter != nil && userRouter.program == program
 	policies := line.policyArgs(program, routes)
@@ -199,10 +207,24 @@ func (r *RouterLine) chooseGateway(routes []Route, userRouter *Router) string {
 		}
 	}
 
-	if userRouter != nil && userRouter.program.gateway != "" && supportsPools(userRouter.program.gateway) {
-		return userRouter.program.gateway
+	return userRouter.GatewayFor(engine, len(routes) > 1)
+}
+
+// limitToSGLang names a mode that the gateway cannot follow on a pool of SGLang, and leaves to the servers the ranks that
+// it cannot address.
+func (r *RouterLine) limitToSGLang(gateway string, route *Route) {
+	if route.Engine() != "sglang" {
+		return
 	}
-	return Gateway(engine)
+
+	pool := SGLangPool{Gateway: gateway, Role: route.Role, Ranks: route.Ranks, Engine: route.Release}
+	hasChoice := len(route.Servers)*route.Ranks > 1
+	if mode := route.Settings.Mode; hasChoice && pool.Shortfall(mode) != "" {
+		r.addMissing("Its router %s: compare with --router %s.", pool.Shortfall(mode), pool.RealMode(mode))
+	}
+	if pool.HidesRanks() {
+		route.Ranks = 1
+	}
 }
 
 // policyArgs returns the flags that choose and tune each pool's policy.

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/text/human"
 	"github.com/reprise-sim/reprise/internal/models/hardware"
+	"github.com/reprise-sim/reprise/internal/models/releases"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -231,7 +232,8 @@ func (e *editor) editPool(i int, target Target) {
 					"give the router another policy, since it refuses %s for one server", fleetcmd.LoadPolicy)
 			}
 		}
-		if flag := r.RanksFlag(after.Ranks()); flag != "" {
+		hidesRanks := r.SGLangPool(pool.Role, after, releases.Engine{Version: pool.Command().Version}).HidesRanks()
+		if flag := r.RanksFlag(after.Ranks()); flag != "" && !hidesRanks {
 			e.addManualStep(int(r.Start().Used().From),
 				"give the router %s, so that it chooses among the data-parallel ranks", flag)
 		}

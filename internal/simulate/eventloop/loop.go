@@ -320,6 +320,7 @@ func (l *Loop) place(call *workload.Call, nowMs float64) error {
 
 		LastOfSession: call.LastOfSession,
 		CallsTool:     call.CallsTool,
+		HasImages:     node.HasImages(),
 	}
 	if d := node.Details; d != nil {
 		l.routingRequest.StrictPriority, l.routingRequest.Class = int32(min(d.StrictPriority, math.MaxInt32)), d.Class

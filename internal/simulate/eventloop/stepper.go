@@ -191,6 +191,7 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 		Session: cmp.Or(o.Label.Session, o.Label.Request),
 		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // a session is a task
 		LastOfSession: o.Label.Session == "",
+		HasImages:     o.Images > 0,
 	}
 	l.engineRequest = engine.Request{
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output, Tokenized: o.Tokenized,

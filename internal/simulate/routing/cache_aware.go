@@ -32,6 +32,9 @@ func init() {
 //  2. If the best match is at most cache_threshold: the least loaded target.
 //  3. Otherwise the least loaded holder. sglang-router takes the one that got the prefix first, and smg
 //     takes the least loaded target if the holder is far above the mean.
+//
+// vllm-router gets no tokens for a prompt with images, so it neither matches nor remembers it (multimodal_input in
+// backend/preprocess.rs).
 type cacheAware struct {
 	CacheAwareSettings
 	pickRandom func(targets []int32) int32
@@ -81,7 +84,11 @@ func (p *cacheAware) Worker(c Change) { p.index.dropRemovedWorker(c) }
 // RouteInstance implements [LocalRouter].
 func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.evictIfDue(nowMs)
-	p.index.match(r.Prompt, math.MaxInt, v.Len())
+	prompt := r.Prompt
+	if r.HasImages && p.Gateway == VLLMRouter {
+		prompt = nil
+	}
+	p.index.match(prompt, math.MaxInt, v.Len())
 	openRequests := p.countOpenRequests(v)
 
 	p.leastLoadedTargets.reset()

@@ -24,6 +24,7 @@ type Request struct {
 	Priority, StrictPriority int32
 	Class                    string // traffic class; "": none
 	Adapter                  string // LoRA adapter; "" for the base model
+	HasImages                bool
 
 	Task       string // id of its task
 	LastOfTask bool   // all other calls of its task have arrived

@@ -333,7 +333,8 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 	shape.GPU = gpuOf(shape.pools)
 	shape.levers = b.levers
 	shape.noPrefixCache = b.scope.dropsPrefixCaching(shape)
-	shape.hasRandomRouter = shape.hasOtherRouter && slices.Contains(randomRouters, router.labels[tunable.Router])
+	assignments = slices.Concat(assignments, b.scope.labelLaunchedRouter(shape, router.labels[tunable.Router]))
+	shape.hasRandomRouter = shape.hasOtherRouter && slices.Contains(randomRouters, shape.labels[tunable.Router])
 	shape.isAdvisory = b.scope.isAdvisory(base, router, shape.labels)
 
 	// A shape that equals an earlier one, once "default" is replaced by its value, becomes an alias of that shape. But
@@ -342,7 +343,9 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 	maps.Copy(resolvedLabels, b.scope.defaultsInUse(shape.labels, base, shape.pools).labels)
 	key := fmt.Sprint(resolvedLabels)
 	if first := b.shapesByLabels[key]; first != nil && (!first.isAdvisory || shape.isAdvisory) {
-		first.aliases = append(first.aliases, shape.labels)
+		first.aliases = slices.Concat(first.aliases, shape.aliases, []Labels{shape.labels})
+		first.hasOtherRouter = first.hasOtherRouter && shape.hasOtherRouter
+		first.hasRandomRouter = first.hasRandomRouter && shape.hasRandomRouter
 		first.isInitial = first.isInitial || shape.isInitial
 		return
 	}

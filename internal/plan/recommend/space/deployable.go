@@ -1,6 +1,8 @@
 package space
 
 import (
+	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -13,6 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/plan/launch"
 	"github.com/reprise-sim/reprise/internal/plan/sweep"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/simulate"
 	"github.com/reprise-sim/reprise/internal/simulate/deploy"
 	"github.com/reprise-sim/reprise/internal/simulate/routing"
 )
@@ -57,21 +61,76 @@ func conflictsWithOtherPool(b *config.Base, mode string) bool {
 	return fleetcmd.ThresholdsConflict(mode, cluster.Decode.Router.Mode)
 }
 
+// launchedMode returns the mode by which a script's router would really route to a pool, in place of one that the search
+// has chosen. A mode that the user has chosen, or that stays in a deployment's files, is returned as it is.
+func (s *Scope) launchedMode(pool *simulate.Pool, section, mode string) string {
+	isStated := func(key string) bool { return s.Fixed.Fixes(key) || s.UserAxes().Sets(s.Fixed, key) }
+	if pool.Engine.Backend != "sglang" ||
+		isStated(tunable.Router) || isStated(tunable.PoolKey(section, tunable.Router)) ||
+		(s.Base.Deployment() != nil && !s.choosesRouter()) {
+		return mode
+	}
+
+	role := launch.Role(pool)
+	var userRouter *fleetcmd.Router
+	var userCommand *servercmd.Command
+	if today := s.Base.Fleet(); today != nil {
+		userRouter, userCommand = today.Router, today.PoolFor(role).Command()
+	}
+
+	gateway := userRouter.GatewayFor(pool.Engine.Backend, role != "")
+	if stated := PoolSettings(s.Fixed, section)["cluster.router.gateway"]; mode == "cache_aware" {
+		gateway = cmp.Or(Unquoted(stated), routing.SGLangRouter)
+	}
+
+	return fleetcmd.SGLangPool{
+		Gateway: gateway,
+		Role:    role,
+		Ranks:   pool.Engine.DPSize,
+		Engine:  launch.Release(pool, userCommand),
+	}.RealMode(mode)
+}
+
+// labelLaunchedRouter labels a shape with the mode that [Scope.launchAssignments] gives its first pool, so that it becomes
+// an alias of the shape with that mode. It returns the router to assign after the shape's own.
+func (s *Scope) labelLaunchedRouter(shape *Shape, mode string) []keys.Assignment {
+	section := allPools
+	if shape.Kind == PairedPools {
+		section = PrefillSection
+	}
+
+	launched := s.launchedMode(shape.pools[0], section, mode)
+	if launched == mode {
+		return nil
+	}
+
+	shape.aliases = append(shape.aliases, maps.Clone(shape.labels))
+	shape.labels[tunable.Router] = launched
+	return []keys.Assignment{Assign(tunable.Router, launched)}
+}
+
 // launchAssignments returns assignments for what the user has left open and launch.sh must decide, so that the
 // simulated fleet is the one that the script starts.
 func (s *Scope) launchAssignments(shape *Shape, point *sweep.Point) (assignments []keys.Assignment) {
 	pools := point.Plan.Pools
-	if s.Axes == nil &&
+	hasConflict := s.Axes == nil &&
 		shape.labels[PoolsAxis] == splitPools &&
-		fleetcmd.ThresholdsConflict(pools[0].Router.Mode, pools[1].Router.Mode) {
-		assignments = append(assignments, Assign(tunable.PoolKey(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
-	}
+		fleetcmd.ThresholdsConflict(pools[0].Router.Mode, pools[1].Router.Mode)
 
 	for i, section := range point.Sections {
 		pool := &pools[i]
+		mode := pool.Router.Mode
+		if hasConflict && section == DecodeSection {
+			mode = fleetcmd.LoadPolicy
+		}
+		mode = s.launchedMode(pool, section, mode)
+		if mode != pool.Router.Mode {
+			assignments = append(assignments, Assign(tunable.PoolKey(section, tunable.Router), mode))
+		}
+
 		gateway := fleetcmd.Gateway(pool.Engine.Backend)
 		_, hasGateway := PoolSettings(point.Base, section)["cluster.router.gateway"]
-		if pool.Router.Mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
+		if mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
 			assignments = append(assignments, Assign(section+".router.gateway", gateway))
 		}
 

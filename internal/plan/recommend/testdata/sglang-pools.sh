@@ -46,6 +46,15 @@ stop() {
 	wait
 	exit "$1"
 }
+# supervise: waits a second. If one process has ended, it ends the others.
+supervise() {
+	sleep 1
+	for pid in $pids; do
+		kill -0 "$pid" 2>/dev/null && continue
+		wait "$pid"
+		stop $?
+	done
+}
 trap 'stop 129' HUP
 trap 'stop 130' INT
 trap 'stop 143' TERM
@@ -90,12 +99,4 @@ exit 2
 ;;
 esac
 
-# When one process ends, end the others.
-while :; do
-	sleep 1
-	for pid in $pids; do
-		kill -0 "$pid" 2>/dev/null && continue
-		wait "$pid"
-		stop $?
-	done
-done
+while :; do supervise; done

@@ -10,7 +10,7 @@
 # PORTS is the first instance's port, from which the others follow in steps of 10, or a list of them
 # all. METRICS_PORT is the router's.
 # A single instance on several nodes needs NODES too, and each node's number as a second argument.
-# The router is sglang-router --policy cache_aware.
+# The router is sglang-router --policy round_robin.
 # The script places the servers, so it leaves out your --dist-init-addr, --nnodes, --node-rank.
 # vLLM's recipes serve deepseek-ai/DeepSeek-V3 with --trust-remote-code, which runs code from its
 # repository: set TRUST_REMOTE_CODE=1 to allow that.
@@ -49,6 +49,15 @@ stop() {
 	wait
 	exit "$1"
 }
+# supervise: waits a second. If one process has ended, it ends the others.
+supervise() {
+	sleep 1
+	for pid in $pids; do
+		kill -0 "$pid" 2>/dev/null && continue
+		wait "$pid"
+		stop $?
+	done
+}
 trap 'stop 129' HUP
 trap 'stop 130' INT
 trap 'stop 143' TERM
@@ -61,7 +70,7 @@ nodes 2
 CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK=512 \
 sglang serve --model-path "$MODEL" --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key "$API_KEY" --enable-two-batch-overlap --mem-fraction-static 0.8 ${TRUST_REMOTE_CODE:+--trust-remote-code} --nnodes 2 --node-rank 0 --dist-init-addr "$(host 0):5000" --host "$HOST" --port "$(port 0)" &
 started
-python3 -m sglang_router.launch_router --policy cache_aware --dp-aware --api-key "$API_KEY" --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --worker-urls "http://$(host 0):$(port 0)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
+python3 -m sglang_router.launch_router --policy round_robin --api-key "$API_KEY" --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --worker-urls "http://$(host 0):$(port 0)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
 started
 ;;
 1)
@@ -96,12 +105,4 @@ exit 2
 ;;
 esac
 
-# When one process ends, end the others.
-while :; do
-	sleep 1
-	for pid in $pids; do
-		kill -0 "$pid" 2>/dev/null && continue
-		wait "$pid"
-		stop $?
-	done
-done
+while :; do supervise; done

@@ -49,9 +49,28 @@ stop() {
 	wait
 	exit "$1"
 }
+# supervise: waits a second. If one process has ended, it ends the others.
+supervise() {
+	sleep 1
+	for pid in $pids; do
+		kill -0 "$pid" 2>/dev/null && continue
+		wait "$pid"
+		stop $?
+	done
+}
 trap 'stop 129' HUP
 trap 'stop 130' INT
 trap 'stop 143' TERM
+
+# await URL...: waits until these servers have started.
+await() {
+	for url; do
+		echo "$0: waiting for $url" >&2
+		while python3 -I -S -c "$probe" "$url/health" 2>/dev/null; [ $? = 1 ]; do supervise; done
+	done
+}
+probe='import ssl, sys, urllib.request as r
+r.build_opener(r.ProxyHandler({}), r.HTTPSHandler(context=ssl._create_unverified_context())).open(sys.argv[1], timeout=5)'
 
 case "$#:${2-}" in [012]:|2:[0-9]*) ;; *) echo "$0: takes no flags: add them to the server's command in this script" >&2; exit 2 ;; esac
 case "${1:-0}" in
@@ -61,6 +80,7 @@ nodes 4
 CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 0)" VLLM_NIXL_SIDE_CHANNEL_PORT=5600 \
 vllm serve "$MODEL" --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --gpu-memory-utilization 0.92 --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_producer"}' ${TRUST_REMOTE_CODE:+--trust-remote-code} --nnodes 2 --node-rank 0 --master-addr "$(host 0)" --host "$HOST" --port "$(port 0)" &
 started
+await "http://$(host 0):$(port 0)" "http://$(host 2):$(port 1)"
 vllm-router --prefill-policy consistent_hash --decode-policy consistent_hash --intra-node-data-parallel-size 16 --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --vllm-pd-disaggregation --prefill "http://$(host 0):$(port 0)" --decode "http://$(host 2):$(port 1)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
 started
 ;;
@@ -146,12 +166,4 @@ exit 2
 ;;
 esac
 
-# When one process ends, end the others.
-while :; do
-	sleep 1
-	for pid in $pids; do
-		kill -0 "$pid" 2>/dev/null && continue
-		wait "$pid"
-		stop $?
-	done
-done
+while :; do supervise; done

@@ -50,9 +50,28 @@ stop() {
 	wait
 	exit "$1"
 }
+# supervise: waits a second. If one process has ended, it ends the others.
+supervise() {
+	sleep 1
+	for pid in $pids; do
+		kill -0 "$pid" 2>/dev/null && continue
+		wait "$pid"
+		stop $?
+	done
+}
 trap 'stop 129' HUP
 trap 'stop 130' INT
 trap 'stop 143' TERM
+
+# await URL...: waits until these servers have started.
+await() {
+	for url; do
+		echo "$0: waiting for $url" >&2
+		while python3 -I -S -c "$probe" "$url/health" 2>/dev/null; [ $? = 1 ]; do supervise; done
+	done
+}
+probe='import ssl, sys, urllib.request as r
+r.build_opener(r.ProxyHandler({}), r.HTTPSHandler(context=ssl._create_unverified_context())).open(sys.argv[1], timeout=5)'
 
 case "$#:${2-}" in [012]:|2:[0-9]*) ;; *) echo "$0: takes no flags: add them to the server's command in this script" >&2; exit 2 ;; esac
 case "${1:-0}" in
@@ -66,6 +85,7 @@ started
 CUDA_VISIBLE_DEVICES=4,5,6,7 VLLM_ATTENTION_BACKEND=FLASHINFER \
 vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.973 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 1)" &
 started
+await "http://$(host 0):$(port 0)" "http://$(host 0):$(port 1)" "http://$(host 1):$(port 2)"
 vllm-router --policy cache_aware --cache-threshold 1.0 --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --worker-urls "http://$(host 0):$(port 0)" "http://$(host 0):$(port 1)" "http://$(host 1):$(port 2)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
 started
 ;;
@@ -88,12 +108,4 @@ exit 2
 ;;
 esac
 
-# When one process ends, end the others.
-while :; do
-	sleep 1
-	for pid in $pids; do
-		kill -0 "$pid" 2>/dev/null && continue
-		wait "$pid"
-		stop $?
-	done
-done
+while :; do supervise; done
