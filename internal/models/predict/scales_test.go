@@ -50,6 +50,17 @@ func TestTheFactorIsTheCorrectedTimeOfTheReferencePassesOverTheBuiltInOne(t *tes
 	expectWithin(t, "prompts", terms.Prompts, 1.8, 0.02)
 }
 
+func TestQuickDecodesAreKnownWithoutTheMeasuredServer(t *testing.T) {
+	s, card := correctionWithScales(t, roofline.FlatScales(0.6, 0.6, 1.4))
+	card.Settings.GPU = "moved.csv"
+	writeCard(t, s.Path, card)
+
+	f := new(Loader).FitOf(s)
+
+	expect.Says(t, "why it is unchecked", f.Unchecked, "moved.csv")
+	expect.Near(t, "the factor of decodes", f.DecodeFactor, 0.6)
+}
+
 func TestLaunchesKeepTheirTimeAlthoughTheGPUHidesThem(t *testing.T) {
 	s, card := correctionWithScales(t, roofline.FlatScales(1, 1, 1.2))
 

@@ -79,6 +79,7 @@ func asStored(card *regression.Card, file string, measured latency.Settings) *Fi
 		copy(f.Scales[:], card.Weights[1:])
 	}
 	f.Scales = f.Scales.Times(f.Factor)
+	f.DecodeFactor = f.Scales[roofline.FixedScale] // until reference passes are timed
 	return f
 }
 

@@ -97,9 +97,9 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{factor: 3.05, refusal: "take 3.05 times as long as predicted, so the stated configuration*speedup=0.98"},
 		{factor: 3.05, finding: "in prefill or decode alone", // its prompts are slow, but its TPOTs are usual
 			change: func(f *fitter, _ *measurement.Load) { f.singleFactor = 1.2 }},
-		{factor: 1.04, finding: "Few servers are this far off. ", // its quick prompts cancel its slow decodes
+		{factor: 1.04, finding: "Few servers are this far off. ", // only its host is slow
 			change: func(f *fitter, _ *measurement.Load) { f.singleFactor = 4 }},
-		{factor: 3.05, refusal: "take 4.00 times",
+		{factor: 2.7, refusal: "take 4.00 times",
 			change: func(f *fitter, _ *measurement.Load) { f.singleFactor = 4 }},
 		{factor: 16, refusal: "take at least 16.00 times"},
 		{factor: 1.0 / 16, refusal: "take at most 0.06 times"},

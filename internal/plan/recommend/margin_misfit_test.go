@@ -12,7 +12,7 @@ import (
 func TestTheErrorThatAFitLeavesIsItsLeastMargin(t *testing.T) {
 	for _, c := range []struct {
 		decodeFactor, predictedMs float64 // for a measured TPOT of 10 ms
-		want                study.DoubtedFit
+		want                      study.DoubtedFit
 	}{
 		{decodeFactor: 1.5, predictedMs: 7.8, want: study.DoubtedFit{Margin: 0.22, CoversMisfit: true}},
 		{decodeFactor: 1.5, predictedMs: 9, want: study.DoubtedFit{}},

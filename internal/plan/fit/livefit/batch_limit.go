@@ -78,7 +78,7 @@ func (p *Probe) findBatchLimit(
 		stop := status.watchActivity(ctx)
 		saved, err := p.replay(ctx, status, burst, "", opts)
 		running, isLimit := peakRunning(stop())
-		isRefused := errors.Is(err, errRequestsFailed)
+		_, isRefused := errors.AsType[*failedRequests](err)
 		if err != nil && !isRefused {
 			return burstResult{}, err
 		}

@@ -549,10 +549,10 @@ func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 
 func TestAContextThatTheServerHidesIsStatedOrFoundOut(t *testing.T) {
 	slow.Skip(t)
-	for stated, wantsFailures := range map[string]bool{"engine.max_model_len=8192": false, "seed=1": true} {
+	for stated, wantsFailures := range map[string]bool{"engine.max_model_len=2048": false, "seed=1": true} {
 		synctest.Test(t, func(t *testing.T) {
 			server := http.NewServeMux()
-			server.Handle("/", simulatedServer(t, gpuSetting, modelSetting, "engine.max_model_len=8192"))
+			server.Handle("/", simulatedServer(t, gpuSetting, modelSetting, "engine.max_model_len=2048"))
 			server.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
 				io.WriteString(w, `{"data":[{"id":"llama-3.1-8b"}]}`)
 			})
@@ -565,6 +565,23 @@ func TestAContextThatTheServerHidesIsStatedOrFoundOut(t *testing.T) {
 			expect.Equal(t, stated+": failures", strings.Contains(fmt.Sprint(s.said), "requests failed"), wantsFailures)
 			expect.Equal(t, stated+": note", o.Findings.Has("unmeasured"), wantsFailures)
 		})
+	}
+}
+
+func TestOnlyARefusalOfALongerRequestLowersTheContext(t *testing.T) {
+	for _, c := range []struct{ input, status, wantContext int }{
+		{input: 16000, status: http.StatusBadRequest, wantContext: 8000},
+		{input: 7000, status: http.StatusBadRequest, wantContext: 6001},
+		{input: 16000, status: http.StatusServiceUnavailable},
+		{input: 6000, status: http.StatusBadRequest},
+	} {
+		p := Probe{Server: &Server{}, Loads: []Load{{Name: heavyLoad, Clients: 64}}}
+		p.index.Runs = []savedRun{{Load: Load{Input: 6000}}}
+
+		goesOn := p.avoidLoadsLike(Load{Input: c.input, Clients: 1}, c.status)
+
+		expect.Equal(t, c, p.index.GuessedContext, c.wantContext)
+		expect.Equal(t, c, goesOn, c.wantContext > 0)
 	}
 }
 

@@ -223,7 +223,7 @@ func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load,
 		missing = missing[1:]
 
 		err := p.replayAndSave(ctx, status, load, opts)
-		if errors.Is(err, errRequestsFailed) && p.avoidLoadsLike(load) {
+		if failed, ok := errors.AsType[*failedRequests](err); ok && p.avoidLoadsLike(load, failed.status) {
 			opts.Say(usererr.Of(err).Statement() + ", so the measurement goes on with smaller loads")
 			missing, err = p.updatePlan(ctx, opts)
 		}
@@ -235,14 +235,20 @@ func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load,
 }
 
 // avoidLoadsLike lowers the limits of the plan below a load in which requests have failed. A gateway may allow fewer open
-// requests than the engine does, and may hide the context. It returns false if the load is of a size that every fit needs.
-func (p *Probe) avoidLoadsLike(load Load) bool {
-	const minGuessedContext = 2000
-	switch tokens := load.Input + load.Output; {
+// requests than the engine does, and may hide the context. It returns false if smaller loads would not help.
+func (p *Probe) avoidLoadsLike(load Load, status int) bool {
+	servedTokens := 0
+	for _, r := range p.index.Runs {
+		servedTokens = max(servedTokens, r.Input+r.Output)
+	}
+
+	tokens := load.Input + load.Output
+	mayBeTooLong := status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge
+	switch {
 	case load.Clients > heavyOf(p.Loads).Clients:
 		p.index.RefusedClients = load.Clients
-	case p.Server.Context == 0 && tokens/2 >= minGuessedContext:
-		p.index.GuessedContext = tokens / 2
+	case p.Server.Context == 0 && mayBeTooLong && servedTokens >= minContext && tokens > servedTokens:
+		p.index.GuessedContext = max(tokens/2, servedTokens+1)
 	default:
 		return false
 	}
@@ -385,7 +391,14 @@ func (p *Probe) toleratesDisturbance(disturbance string, opts Options) bool {
 	return disturbance == "" || opts.WhileBusy || (disturbance == unobservedClause && p.statesInstances())
 }
 
-var errRequestsFailed = errors.New("requests failed")
+// failedRequests is the error of a load in which requests failed.
+type failedRequests struct {
+	error
+	status int // of the first, or 0
+}
+
+// Unwrap returns the underlying error, which has the message.
+func (e *failedRequests) Unwrap() error { return e.error }
 
 func failedRequestsError(load Load, failed replay.Failures) error {
 	first := failed.First[0]
@@ -394,12 +407,12 @@ func failedRequestsError(load Load, failed replay.Failures) error {
 		cause = fmt.Sprintf("status %d: %s", first.Status, cause)
 	}
 
-	err := usererr.New("%d of %d %w in the load %s, the first with: %s",
-		failed.Calls, load.Requests, errRequestsFailed, load.Name, cause)
+	err := usererr.New("%d of %d requests failed in the load %s, the first with: %s",
+		failed.Calls, load.Requests, load.Name, cause)
 	if first.Status == http.StatusTooManyRequests {
-		return err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", load.Clients)
+		err = err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", load.Clients)
 	}
-	return err
+	return &failedRequests{err, first.Status}
 }
 
 // Prepare returns the correction of a finished measurement, ready to be solved.
