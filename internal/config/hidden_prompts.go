@@ -119,7 +119,8 @@ func (s serverKeySync) ownMode(serverPool servercmd.Pool) string {
 	hidden := s.hiddenPrompts(serverPool)
 	hidesTraffic := hidden == servercmd.HidesText || (hidden == servercmd.HidesTools && s.Prompts.CallsTools)
 	isOtherGateway := s.config.Cluster.Router.Gateway != routing.VLLMRouter
-	if !hidesTraffic || isOtherGateway || s.config.showsPrompts || s.Prompts.NeedsAffinity {
+	keepsLoggedHits := s.Prompts.NeedsAffinity || s.Prompts.OnlyShowsHits
+	if !hidesTraffic || isOtherGateway || s.config.showsPrompts || keepsLoggedHits {
 		return byCacheMode
 	}
 	return byLoadMode
@@ -174,6 +175,12 @@ func (s serverKeySync) hiddenPromptFindings(pools []*pool) (findings metrics.Fin
 			return s.routedByLoadFindings(serverPool.Command(), hidden)
 		case !asksForTokens, serverPool.Command().HasUnreadConfig():
 		case s.sourceKind == keys.Described: // a report has only some flags, and a correction those of a test server
+		case s.Prompts.OnlyShowsHits:
+			findings.Add("deployment_reading",
+				"Your servers lack %s, so vllm-router probably routes %s by load, not by cache. "+
+					"A log without session ids can neither check that nor show what the flag gains. The run routes by cache only to keep the logged hits.",
+				scaleOutOption, hidden)
+			return findings
 		case s.Prompts.NeedsAffinity:
 			findings.AddAtMost(metrics.Note, "deployment_reading",
 				"The run lets vllm-router see the prompts, although the servers lack %s: your log has a prefix cache hit rate of %s, and routing by load would give only %s.",

@@ -226,6 +226,26 @@ func TestOnlyAHitRateThatNeedsAffinityOverrulesTheGuess(t *testing.T) {
 	}
 }
 
+func TestInferredSessionsDoNotOverruleTheGuess(t *testing.T) {
+	// Each second turn hits the first prompt of its conversation, whose length no other has.
+	const conversations = 80
+	text := "timestamp,input_tokens,output_tokens,cached_tokens\n"
+	for i := range conversations {
+		firstTokens := 2048 + 128*i
+		text += fmt.Sprintf("%d,%d,16,0\n", 1_700_000_000+10*i, firstTokens)
+		text += fmt.Sprintf("%d,%d,16,%d\n", 1_700_000_005+10*i, firstTokens+64, firstTokens)
+	}
+	log := filepath.Join(t.TempDir(), "log.csv")
+	expect.NoError(t, os.WriteFile(log, []byte(text), 0o666))
+
+	s, hitRate := simulateOwnFleet(t, Sources{ServerCommand: hidingFleet, Trace: []string{log}, Out: t.TempDir()})
+
+	expectScaleOutFinding(t, "the guess", s.Plan().Findings.Of(metrics.Caution), "probably routes")
+	if logged := *loggedHitRate(s.Trace()); math.Abs(hitRate-logged) > 0.07 {
+		t.Errorf("the run has a hit rate of %.2f, and the log of %.2f", hitRate, logged)
+	}
+}
+
 func TestAStoredRunReadsAnotherTraceByItsOwnRules(t *testing.T) {
 	log, dir := writeConversations(t, hitsByChance), filepath.Join(t.TempDir(), "run")
 	first, _ := simulateOwnFleet(t, Sources{ServerCommand: hidingFleet, Trace: []string{log}, Out: dir})

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/keys"
+	"github.com/reprise-sim/reprise/internal/base/text/advice"
 	"github.com/reprise-sim/reprise/internal/metrics"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/simulate"
@@ -29,6 +31,10 @@ type promptEvidence struct {
 	NeedsAffinity bool    `json:"needs_affinity,omitempty"`
 	LoggedHitRate float64 `json:"logged_hit_rate,omitempty"`
 	HitRateByLoad float64 `json:"hit_rate_by_load,omitempty"`
+
+	// OnlyShowsHits is set if routing by load would lose the log's hits, but its sessions are inferred from these very
+	// hits. They prove no affinity, since the turns that missed are unknown. The simulated router only keeps them.
+	OnlyShowsHits bool `json:"only_shows_hits,omitempty"`
 
 	// ReadsSessions is set if the log's prefixes come from its sessions, in place of its cached tokens.
 	ReadsSessions bool `json:"reads_sessions,omitempty"`
@@ -63,6 +69,45 @@ func (b *Base) WithPromptsOf(other *Base) *Base {
 	next := b.clone()
 	next.config.adoptEvidence(other.config.userServers.Prompts)
 	return next
+}
+
+// LoggedRouting says how the user's own vllm-router has placed the requests of a log.
+type LoggedRouting struct {
+	ByLoad        []keys.Assignment // the modes of the pools that it has routed by load
+	ReadsSessions bool              // these modes give the log's hits only to whole sessions
+	Findings      metrics.Findings
+}
+
+// RoutingOfLog weighs the log at a path, which measured servers have written.
+func (b *Base) RoutingOfLog(path string, log trace.Trace) (routed LoggedRouting, _ error) {
+	if !b.HidesPrompts() || b.config.serverSync().poolsBehindOwnRouter() == nil {
+		return routed, nil
+	}
+
+	asItRuns := b.withShownPrompts(false)
+	c := asItRuns.config
+	c.Trace.Path = []string{path}
+	c.weighPrompts(log, true)
+	point, err := asItRuns.Without("trace").Resolve()
+	if err != nil {
+		return routed, err
+	}
+
+	for _, serverPool := range c.serverSync().poolsBehindOwnRouter() {
+		if c.serverSync().ownMode(serverPool) == byLoadMode {
+			routed.ByLoad = append(routed.ByLoad, keys.Assign("the measurement", c.ownModeKey(serverPool.Role), byLoadMode))
+		}
+	}
+	routed.ReadsSessions = c.userServers.Prompts.ReadsSessions
+
+	// Their advice is to state another router, which would no longer describe the measured servers.
+	routed.Findings = point.serverSync().hiddenPromptFindings(point.pools())
+	for i := range routed.Findings {
+		f := &routed.Findings[i]
+		f.Text, f.Advice = f.Advice.RemoveFrom(f.Text), advice.Advice{}
+		f.Text += textIf(routed.ByLoad != nil, " A change to --router "+byCacheMode+" stands for that flag.")
+	}
+	return routed, nil
 }
 
 // planForPrompts returns the plan after the trace has been weighed. It may read the trace anew if mayReread is set.
@@ -151,7 +196,7 @@ func callsTools(t trace.Trace) bool {
 // The prefixes of a request log are only those that were hits, so routing by load would lose a part of them once more.
 // The most that it can give is therefore measured with whole sessions, and that reading is kept if it fits the log better.
 func (c *Config) weighHitRate(t trace.Trace, logged float64, mayReread bool, evidence *promptEvidence) trace.Trace {
-	evidence.NeedsAffinity = false
+	evidence.NeedsAffinity, evidence.OnlyShowsHits = false, false
 	asRead, err := c.hitRateUnder(byLoadMode, t)
 	if err != nil || !isClearlyHigher(logged, asRead) {
 		return t
@@ -164,6 +209,11 @@ func (c *Config) weighHitRate(t trace.Trace, logged float64, mayReread bool, evi
 	}
 
 	if byLoad := max(asRead, ofSessions); isClearlyHigher(logged, byLoad) {
+		if statedSessionsAddNothing := ofSessions <= asRead; statedSessionsAddNothing && hasInferredSessions(t) {
+			evidence.OnlyShowsHits = true
+			return t
+		}
+
 		byCache, _ := c.hitRateUnder(byCacheMode, t)
 		evidence.NeedsAffinity = isClearlyHigher(byCache, asRead) && byCache > byLoad
 		evidence.LoggedHitRate = logged
@@ -182,6 +232,11 @@ func (c *Config) weighHitRate(t trace.Trace, logged float64, mayReread bool, evi
 	c.Trace.Sharing = sheet.SharingSessions
 	c.keyTracker.Mark(sharingKey, keys.Origin{})
 	return sessions
+}
+
+func hasInferredSessions(log trace.Trace) bool {
+	isInferred := func(a trace.Assumption) bool { return a.Name == tasks.InferredSessions }
+	return slices.ContainsFunc(log.Report().Assumptions, isInferred)
 }
 
 // dropSessionReading undoes the reading that [Config.weighHitRate] chose for a log.

@@ -132,12 +132,15 @@ func (d *diagnoser) sameGPUsSentence() string {
 	if i < 0 {
 		return ""
 	}
-	return "The SLO can be met without more GPUs, with " + human.Join(" and ", changes[i].Flags, changes[i].serverFlag()) + "."
+	return "The SLO can be met without more GPUs, with " + human.Join(" and ", changes[i].Flags, d.serverFlag(changes[i])) + "."
 }
 
 // serverFlag names what the user's real servers need for a change besides its settings, or is "".
-func (c *Change) serverFlag() string {
+func (d *diagnoser) serverFlag(c *Change) string {
 	asksForTokens := func(p simulate.Pool) bool { return fleetcmd.AsksForTokens(p.Router) }
+	if d.runPoint != nil && slices.ContainsFunc(d.runPoint.Plan.Pools, asksForTokens) { // the change does not bring that need
+		return ""
+	}
 	if c.point == nil || !slices.ContainsFunc(c.point.Plan.Pools, asksForTokens) || !c.point.Base.HidesPrompts() {
 		return ""
 	}

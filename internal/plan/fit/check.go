@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/simulate"
 	"github.com/reprise-sim/reprise/internal/simulate/fleet"
 	"github.com/reprise-sim/reprise/internal/trace"
+	"github.com/reprise-sim/reprise/internal/trace/sheet"
 )
 
 // Check compares measurements with the servers that the user describes. Unlike a fit, it gives a result however far off
@@ -35,6 +36,10 @@ type Check struct {
 	LinkAssumption string `json:"-"`
 
 	servers *measuredFleet
+
+	// For the load of [Check.Focus], if the user's router has routed it by load: the modes, and the requests to route.
+	byLoadModes []keys.Assignment
+	routedTrace trace.Trace
 }
 
 // CheckSpeed reads measurements as [PrepareCorrection] does, and simulates their loads.
@@ -43,7 +48,43 @@ func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace mea
 	if err != nil {
 		return nil, err
 	}
-	return prepared.servers.checkLoads(ctx, prepared.loads, prepared.Findings)
+
+	check, err := prepared.servers.checkLoads(ctx, prepared.loads, prepared.Findings)
+	if err != nil {
+		return nil, err
+	}
+	return check, check.weighOwnRouter(base, pace)
+}
+
+// weighOwnRouter finds out whether the user's router has routed the log of [Check.Focus] by load. The speed is judged with
+// the logged hits, but only a simulation of that routing shows what another one gains. base is as the user gave it.
+func (c *Check) weighOwnRouter(base *config.Base, pace measurement.Pace) error {
+	load := c.Focus().Load
+	if load.Source == nil || load.Benchmark {
+		return nil
+	}
+
+	routed, err := c.servers.baseConfig.RoutingOfLog(load.Name, load.Source)
+	c.Findings.Join(routed.Findings...)
+	if err != nil || routed.ByLoad == nil || load.Instances > 0 {
+		return err
+	}
+
+	if routed.ReadsSessions {
+		withSessions, err := base.With(keys.Assign("the measurement", "trace.sharing", sheet.SharingSessions))
+		if err != nil {
+			return err
+		}
+		reread, err := prepareLoads(withSessions, []string{load.Name}, measurement.Read, pace, true)
+		if err != nil {
+			return err
+		}
+		load = reread.loads[0]
+	}
+
+	c.byLoadModes = routed.ByLoad
+	c.routedTrace = load.Parts[0].Trace
+	return nil
 }
 
 // checkLoads compares loads with their simulations on the servers. The result starts with findings, which come from
@@ -259,6 +300,11 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	}
 	if size := f.baseConfig.Written().Trace.ImageSize; size != "" {
 		assign("trace.image_size", size)
+	}
+
+	if c.byLoadModes != nil && !withImages {
+		assignments = append(assignments, c.byLoadModes...)
+		likeness.Trace = c.routedTrace
 	}
 
 	for _, key := range droppedPolicyKeys(f.plan) {
