@@ -1,4 +1,4 @@
-"""The built-in router least_loaded: the fewest requests, then the lower load, then the lower id."""
+"""The built-in least_loaded without random ties: the fewest requests, then the lower load, then the lower id."""
 
 from reprise.policy import Choice, Instance, Request, serve
 

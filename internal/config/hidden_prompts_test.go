@@ -142,6 +142,28 @@ func TestOnlyAnOldRouterTakesTheFirstOfTiedServers(t *testing.T) {
 	}
 }
 
+func TestLeastLoadedBreaksTiesAsTheRouterThatRunsIt(t *testing.T) {
+	const stated = "cluster.router.mode=least_loaded"
+	const sglang = "python3 -m sglang.launch_server --model-path Qwen/Qwen3-8B"
+	const dynamo = "python3 -m dynamo.frontend --router-mode least-loaded & python3 -m dynamo.vllm --model Qwen/Qwen3-8B"
+
+	for _, c := range []struct {
+		name, command, set string
+		draws              bool
+	}{
+		{name: "vLLM gets vllm-router", command: plainVLLM, set: stated, draws: true},
+		{name: "SGLang gets sglang-router", command: sglang, set: stated},
+		{name: "the user's vllm-router", command: sglang + " & " + routerOfFour, set: stated, draws: true},
+		{name: "Dynamo's own mode", command: dynamo},
+		{name: "AISimulate", command: plainVLLM, set: stated + " engine.rules=aisimulate-0.13"},
+	} {
+		router := planOfOwnFleet(t, baseOfOwnFleet(t, c.command, strings.Fields(c.set)...)).Pools[0].Router
+
+		expect.Equal(t, c.name+": the mode", router.Mode, byLoadMode)
+		expect.Equal(t, c.name, router.DrawsLeastLoaded, c.draws)
+	}
+}
+
 // writeConversations writes a log of 60 conversations. Each turn has the previous prompt and its output, and 512 new
 // tokens. hasHit says whether a later turn found the previous prompt in a cache. The log lacks that column if it is nil.
 func writeConversations(t *testing.T, hasHit func(session, turn int) bool) string {

@@ -34,7 +34,12 @@ func (r *Router) isVLLMRouterBefore(numbers ...int) bool {
 // TakesFirstOfTied is the field of that name in [routing.Settings]. The router may be nil.
 func (r *Router) TakesFirstOfTied() bool { return r.isVLLMRouterBefore(0, 1, 18) }
 
-// DrawsLeastLoaded is the field of that name in [routing.Settings]. The router may be nil.
-func (r *Router) DrawsLeastLoaded() bool {
-	return r != nil && r.program.gateway == routing.VLLMRouter && !r.TakesFirstOfTied()
+// DrawsLeastLoaded reports whether the router that runs least_loaded for an engine's pools draws among tied servers. That
+// is the user's, which may be nil, if isOwnMode is set, and otherwise the one that a launch script starts.
+func DrawsLeastLoaded(engine string, isDisaggregated bool, userRouter *Router, isOwnMode bool) bool {
+	gateway := userRouter.GatewayFor(engine, isDisaggregated)
+	if isOwnMode && userRouter != nil {
+		gateway = userRouter.program.gateway
+	}
+	return routing.DrawsAmongTied(gateway, userRouter.TakesFirstOfTied())
 }

@@ -58,8 +58,8 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 	return index.tree[1].target, index.tree[1].target >= 0
 }
 
-// OpenRequests returns the waiting and running requests of each ready target, for cache_aware. Unlike Load, it does not
-// advance an instance that only decodes.
+// OpenRequests returns the waiting and running requests of each ready target. Unlike Load, it does not advance
+// an instance that only decodes.
 func (v *poolView) OpenRequests() []int32 {
 	index := &v.pool.leastLoaded
 	v.refreshLoadKeys(index.order)

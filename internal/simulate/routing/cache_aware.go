@@ -46,7 +46,7 @@ type cacheAware struct {
 
 	// Scratch space for one decision.
 	leastLoadedTargets, holders, leastLoadedHolders minTargets
-	requestCounts                                   []int32 // by target
+	openRequests                                    openRequestCounter
 }
 
 // Characters per token in the gateways' trees. vllm-router writes a token id as 8 characters. The others
@@ -89,7 +89,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 		prompt = nil
 	}
 	p.index.match(prompt, math.MaxInt, v.Len())
-	openRequests := p.countOpenRequests(v)
+	openRequests := p.openRequests.count(v)
 
 	p.leastLoadedTargets.reset()
 	p.holders.reset()
@@ -136,31 +136,17 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 	return c, nil
 }
 
-// countingView is a view that can count open requests faster than it gives whole loads, as that of a simulated pool can.
-type countingView interface {
-	OpenRequests() []int32
-}
-
-// countOpenRequests returns, for each candidate, the requests that were sent to it and have not ended.
-func (p *cacheAware) countOpenRequests(v View) (byTarget []int32) {
-	if counting, ok := v.(countingView); ok {
-		return counting.OpenRequests()
-	}
-
-	p.requestCounts = slices.Grow(p.requestCounts[:0], v.Len())[:v.Len()]
-	for i := range Candidates(v) {
-		load := v.Load(i)
-		p.requestCounts[i] = int32(load.Waiting + load.Running)
-	}
-	return p.requestCounts
-}
-
 func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.leastLoadedTargets.targets) }
 
-// breakTie picks one of equally loaded targets. smg and vllm-router draw one (pick_tied in policies/mod.rs).
-// sglang-router takes the first, by Rust's min_by_key.
+// DrawsAmongTied reports whether a gateway draws one of equally loaded targets, as smg and vllm-router do (pick_tied in
+// policies/mod.rs). sglang-router takes the first, by Rust's min_by_key.
+func DrawsAmongTied(gateway string, isOldVLLMRouter bool) bool {
+	return gateway == SMG || (gateway == VLLMRouter && !isOldVLLMRouter)
+}
+
+// breakTie picks one of equally loaded targets.
 func (p *cacheAware) breakTie(targets []int32) int32 {
-	if p.Gateway == SGLangRouter || (p.Gateway == VLLMRouter && p.TakesFirstOfTied) {
+	if !DrawsAmongTied(p.Gateway, p.TakesFirstOfTied) {
 		return targets[0]
 	}
 	return p.pickRandom(targets)

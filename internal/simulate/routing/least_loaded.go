@@ -37,15 +37,19 @@ func (p LeastLoaded) RouteInstance(r *Request, v View, _ float64) (Choice, error
 // (pick_least_loaded in policies/cache_aware.rs). So the turns of a session do not meet on the first of an idle fleet.
 type drawnLeastLoaded struct {
 	pickRandom func(targets []int32) int32
-	tied       minTargets // scratch space for one decision
+
+	// Scratch space for one decision.
+	openRequests openRequestCounter
+	tied         minTargets
 }
 
 // RouteInstance implements [LocalRouter].
 func (p *drawnLeastLoaded) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
+	openRequests := p.openRequests.count(v)
+
 	p.tied.reset()
 	for i := range Candidates(v) {
-		load := v.Load(i)
-		p.tied.offer(i, float64(load.Waiting+load.Running))
+		p.tied.offer(i, float64(openRequests[i]))
 	}
 	if len(p.tied.targets) == 0 {
 		return Choice{}, noTargetError(r)

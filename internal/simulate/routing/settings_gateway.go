@@ -18,7 +18,7 @@ type CacheAwareSettings struct {
 
 	// TakesFirstOfTied is set for a vllm-router before 0.1.18, which takes the first of equally loaded targets.
 	TakesFirstOfTied bool `yaml:"-" json:"-"`
-	// DrawsLeastLoaded is set if least_loaded stands for a later vllm-router, which draws among them.
+	// DrawsLeastLoaded is set if least_loaded stands for a gateway that draws among them.
 	DrawsLeastLoaded bool `yaml:"-" json:"-"`
 }
 
