@@ -40,11 +40,13 @@ func (t *referenceTimer) restoringScales(stored roofline.Scales) roofline.Scales
 		return residuals, nil
 	}
 
-	// The leading scales come first, because they cannot bend a curve. A pass that stays far off then counts little.
+	// The scales that cannot bend a curve come first. A pass that stays far off then counts little.
 	free := leastsquares.Parameter{Low: -maxChange, High: maxChange, Nudge: 0.01, MaxStep: 1}
 	for _, scale := range LeadingScales {
 		problem.Parameters[scale] = free
 	}
+	problem.Parameters[roofline.ContextScale] = free
+	problem.Parameters[roofline.PairsScale] = free
 	point, _ := problem.Solve(make([]float64, roofline.NumScales)) // the residuals cannot fail
 
 	isLongTailed = true

@@ -128,6 +128,21 @@ func TestOneOddReferencePassLeavesTheCurveRising(t *testing.T) {
 	}
 }
 
+func TestATimePerSequenceIsNotTakenForAttention(t *testing.T) {
+	corrected, card := correctionWithScales(t, roofline.Unscaled)
+	_, err := new(Loader).StoreReferences(card, usualPasses())
+	expect.NoError(t, err)
+
+	for i := range card.References {
+		card.References[i].Ms += 0.04 * float64(card.References[i].Decodes)
+	}
+	writeCard(t, corrected.Path, card)
+
+	for i, reference := range card.References {
+		expectWithin(t, i, totalMs(t, corrected, card.References[i:i+1]), reference.Ms, 0.03)
+	}
+}
+
 func TestAFollowerChangesWithTheScaleThatItFollows(t *testing.T) {
 	point := make([]float64, roofline.NumScales)
 	point[roofline.FixedScale] = math.Log(2)
