@@ -27,6 +27,21 @@ func IsInMeasuredRegion(plan *Plan, p90Prompt int64) bool {
 	return measurementGaps(pools) == nil && !isDisaggregated(pools)
 }
 
+// UnmeasuredGPUs returns the types of GPU in a plan that neither published runs nor the user's own cover.
+func UnmeasuredGPUs(plan *Plan) []string {
+	const anyPrompt = 0
+	return unmeasuredGPUsOf(calibratedPools(plan, anyPrompt))
+}
+
+func unmeasuredGPUsOf(pools []calibratedPool) (names []string) {
+	for _, pool := range pools {
+		if !pool.hasCorrection && !pool.HasMeasuredGPU() {
+			names = lists.AppendMissing(names, pool.GPU)
+		}
+	}
+	return names
+}
+
 // RangeOf returns the range in which a metric of real servers is expected to lie, relative to the prediction for plan.
 // images says whether the requests have images. ok is false unless all pools use the calibrated roofline.
 func RangeOf(plan *Plan, metric string, p90Prompt int64, images bool) (r calibration.Range, ok bool) {

@@ -44,3 +44,14 @@ func TestAFitGivesAThinlyMeasuredModelTheRangesOfOthers(t *testing.T) {
 		expect.Equal(t, "TTFT", widestRange(pools, calibration.TTFT), widestRange(ordinary, calibration.TTFT))
 	}
 }
+
+func TestAGPUIsUnmeasuredWithoutPublishedRunsOrAFit(t *testing.T) {
+	onH200 := SingleBucketPlan(rooflinePool(t, ordinaryMoE))
+	onT4 := SingleBucketPlan(rooflinePool(t, "vllm t4 qwen3-0.6b 1"))
+	fittedPools := calibratedPools(onT4, 1000)
+	fittedPools[0].hasCorrection = true
+
+	expect.Equal(t, "with published runs", len(UnmeasuredGPUs(onH200)), 0)
+	expect.Equal(t, "without any", UnmeasuredGPUs(onT4), []string{"t4"})
+	expect.Equal(t, "with a fit", len(unmeasuredGPUsOf(fittedPools)), 0)
+}

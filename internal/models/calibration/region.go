@@ -133,6 +133,13 @@ func (r Region) hasMeasurements(s Scope, traits Traits) bool {
 	return gpus > 0
 }
 
+func (r Region) coversGPU(d Deployment) bool {
+	return r.hasMeasurements(Scope{GPU: d.GPU, Generation: d.Generation}, 0)
+}
+
+// HasMeasuredGPU reports whether any run of the built-in fit had d's type of GPU.
+func (d Deployment) HasMeasuredGPU() bool { return Region(builtinRegion()).coversGPU(d) }
+
 // Unmeasured names what sets d apart from all runs of the built-in fit, or returns "".
 func (d Deployment) Unmeasured() string { return Region(builtinRegion()).Lacks(d) }
 
@@ -155,7 +162,7 @@ func (r Region) gaps(d Deployment) []string {
 
 	// An unmeasured GPU, engine or kind of model is reported alone, without the finer gaps.
 	switch {
-	case !r.hasMeasurements(Scope{GPU: d.GPU, Generation: d.Generation}, 0):
+	case !r.coversGPU(d):
 		return []string{"the GPU " + d.GPU}
 	case !r.hasMeasurements(Scope{Engine: d.Family(), Vendor: d.Vendor}, 0):
 		return []string{d.Family() + " on " + displayNames[d.Vendor]}

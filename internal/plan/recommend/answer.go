@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/plan/recommend/space"
 	"github.com/reprise-sim/reprise/internal/plan/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/simulate"
 )
 
 // Answer is the outcome of a study.
@@ -356,6 +357,7 @@ func (s *Study) addDetails(
 
 	if answer.Best != nil {
 		answer.Alternatives = sel.Alternatives(sized)
+		answer.UnmeasuredGPUs = simulate.UnmeasuredGPUs(best.Point.Plan)
 		if !best.IsMeasured() {
 			answer.BestMeasured = search.FleetOf(scope, sel.CheapestMeasured())
 		}

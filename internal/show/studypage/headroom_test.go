@@ -27,3 +27,10 @@ func TestAHeadroomWithoutAMissIsABound(t *testing.T) {
 		expect.Equal(t, name, describeHeadroom(r), c.want)
 	}
 }
+
+func TestAGPUThatNobodyMeasuredGetsNoPromiseOfHeadroom(t *testing.T) {
+	r := &study.Recommendation{Best: &study.Fleet{}, Headroom: new(1.4), UnmeasuredGPUs: []string{"t4"}}
+
+	expect.Says(t, "the headline", RecommendationHeadline(r), "; but no measurement covers the t4, so")
+	expect.Equal(t, "the headroom", describeHeadroom(r), "unknown until you measure a server")
+}

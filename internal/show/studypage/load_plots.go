@@ -91,7 +91,7 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 		kneeName:    "headroom",
 		kneeVerdict: "meets the SLO",
 	}
-	if page.OrNaN(r.Headroom) > 1 {
+	if page.OrNaN(r.Headroom) > 1 && len(r.UnmeasuredGPUs) == 0 {
 		series.knee = r.Headroom
 	}
 	if r.Headroom != nil {

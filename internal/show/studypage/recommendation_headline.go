@@ -20,6 +20,19 @@ func RecommendationHeadline(r *study.Recommendation) string {
 		return frontierHeadline(r)
 	case r.Best == nil:
 		return noFleetHeadline(r)
+	case len(r.UnmeasuredGPUs) > 0:
+		return foundFleetHeadline(r) + "; but " + describeUnmeasuredGPUs(r) + ", so this prediction is unchecked"
+	}
+	return foundFleetHeadline(r)
+}
+
+func describeUnmeasuredGPUs(r *study.Recommendation) string {
+	return "no measurement covers the " + strings.Join(r.UnmeasuredGPUs, " or the ")
+}
+
+// foundFleetHeadline names the fixed fleet or the autoscaler that the search recommends.
+func foundFleetHeadline(r *study.Recommendation) string {
+	switch {
 	case r.Autoscaler != nil && r.Autoscaler.KeepsToday:
 		return "Keep today's autoscaler: it meets the SLO on " + meanSizeAndPrice(r.Baseline) +
 			", where a fixed fleet needs " + fleetSize(r.Best) + forAnHour(r.Best) + onlyAsPredicted(r)
