@@ -49,7 +49,7 @@ func (d testDay) open(t *testing.T) (*sweep.TrialBuilder, *config.Base) {
 		"engine.max_num_seqs=1",
 		"sla.ttft_ms=150000",
 		"cluster.num_instances=4",
-		"cluster.router.mode=least_loaded",
+		"cluster.router.mode=least_tokens", // it draws nothing, so a seed moves only the scrapes
 		startupKey + "=60000",
 	}
 	base, err := config.LoadBase(config.Sources{Trace: []string{path}, Set: append(settings, d.set...)})
