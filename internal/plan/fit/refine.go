@@ -32,7 +32,7 @@ func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
 	estimate := f.params
 	start := []float64{estimate.factor}
 	problem := leastsquares.Problem{MinNoise: minNoise, MaxNoise: math.Inf(1)}
-	problem.Parameters = append(problem.Parameters, between(estimate.factor/maxChange, estimate.factor*maxChange))
+	problem.Parameters = append(problem.Parameters, between(estimate.factor/maxChange, float64(estimate.factor*maxChange)))
 	if maxRequestMs > 0 {
 		start = append(start, estimate.requestMs)
 		problem.Parameters = append(problem.Parameters, between(0, maxRequestMs))
