@@ -73,7 +73,7 @@ type loadChart struct {
 
 // headroomPlots shows the best fleet under more load.
 func headroomPlots(r *study.Recommendation) []page.Plot {
-	if r.MaxLoad != nil {
+	if r.MaxLoad != nil || len(r.UnmeasuredGPUs) > 0 {
 		return nil
 	}
 
@@ -91,7 +91,7 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 		kneeName:    "headroom",
 		kneeVerdict: "meets the SLO",
 	}
-	if page.OrNaN(r.Headroom) > 1 && len(r.UnmeasuredGPUs) == 0 {
+	if page.OrNaN(r.Headroom) > 1 {
 		series.knee = r.Headroom
 	}
 	if r.Headroom != nil {
