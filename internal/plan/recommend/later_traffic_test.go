@@ -128,7 +128,7 @@ func TestAnAutoscalerMustHoldOnLaterTraffic(t *testing.T) {
 	}
 	log := writeRequestLog(t, len(arrivalsMs), func(i int) (ms, input, output int) { return arrivalsMs[i], 10, 1 })
 	question := serialQuestion(log, "latency.prefill_ms=10000", "sla.ttft_ms=25000", "arrival.profile.duration_s=7500",
-		"cluster.router.mode=least_loaded", "cluster.scaling.startup_ms=180000")
+		"cluster.router.mode=least_tokens", "cluster.scaling.startup_ms=180000")
 	question.attain = 0.98
 	question.change = func(q *Question) { q.TunesAutoscaler = true }
 
