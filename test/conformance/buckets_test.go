@@ -177,6 +177,9 @@ func (c *bucketCase) simulate(t *testing.T, dir string, stepwise bool) (out stri
 
 	plan := settings.Plan()
 	plan.SeparateLoads = true
+	for i := range plan.Pools {
+		plan.Pools[i].Router.DrawsLeastLoaded = false // the second implementation has no vllm-router
+	}
 	plan.Info.Config, err = json.Marshal(settings)
 	must(err)
 
