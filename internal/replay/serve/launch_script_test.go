@@ -135,8 +135,9 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 			router := rig.launchFleet(tap, numInstances, path, "REPRISE="+program, "DROPPED_FLAG="+c.droppedFlag)
 			rig.sendAsText(router, conversations)
 
-			// The routers draw among equally loaded workers, and real times differ from simulated ones.
-			const maxGap = 0.1
+			// The routers draw among equally loaded workers, and real times differ from simulated ones. In some runs, smg
+			// moves about a tenth of the turns. A router that goes by load moves over half.
+			const maxGap = 0.25
 			realShare, simulatedShare := returnShare(tap.placed(t, conversations)), returnShare(conversations)
 			t.Logf("on %d instances, %.2f of the turns return, and %.2f when simulated", numInstances, realShare, simulatedShare)
 			expect.Equal(t, "the shares agree", math.Abs(realShare-simulatedShare) <= maxGap, c.droppedFlag == "")
