@@ -30,7 +30,10 @@ func TestAHeadroomWithoutAMissIsABound(t *testing.T) {
 
 func TestAGPUThatNobodyMeasuredGetsNoPromiseOfHeadroom(t *testing.T) {
 	r := &study.Recommendation{Best: &study.Fleet{}, Headroom: new(1.4), UnmeasuredGPUs: []string{"t4"}}
-	r.Loads = []study.Load{{Factor: 1, Meets: true}, {Factor: 1.4, Meets: true}}
+	r.Loads = []study.Load{
+		{Factor: 1, Meets: true, Latency: study.Latency{TTFTMs: new(100.0)}},
+		{Factor: 1.4, Meets: true, Latency: study.Latency{TTFTMs: new(200.0)}},
+	}
 
 	expect.Says(t, "the headline", RecommendationHeadline(r), "; but no measurement covers the t4, so")
 	expect.Equal(t, "the headroom", describeHeadroom(r), "unknown until you measure a server")
